@@ -1,8 +1,8 @@
-//! Label sets in their canonical bytes: the identity of a series within a tenant.
+//! Label sets, stored as canonical bytes. A label set identifies a series within a tenant.
 //!
-//! Canonical bytes are, for each label in ascending order of its name's bytes:
-//! `varint(name length) name varint(value length) value`. Empty values are left out, a name occurs
-//! once, and both texts are UTF-8. Two sets are equal exactly when their canonical bytes are.
+//! The canonical bytes have `varint(name length) name varint(value length) value` for each label, in ascending order of
+//! the names' bytes. Labels with empty values are left out, each name occurs once, and names and values are UTF-8. Two
+//! sets are equal if and only if their canonical bytes are equal.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 
 use crate::varint::{Reader, put_bytes};
 
-/// The most canonical bytes one label set may have.
+/// The maximum size of a label set's canonical bytes.
 pub const MAX_LABELS_BYTES: usize = 1 << 20;
 
 /// Why pairs or bytes are not a label set.
@@ -83,13 +83,13 @@ impl Labels {
         Ok(Self(Arc::from(bytes)))
     }
 
-    /// Takes canonical bytes after checking all of their rules.
+    /// Creates a set from canonical bytes, after checking that they are valid.
     pub fn from_canonical(bytes: &[u8]) -> Result<Self, LabelError> {
         check_canonical(bytes)?;
         Ok(Self(Arc::from(bytes)))
     }
 
-    /// Joins the canonical bytes of labels that are in order.
+    /// Creates a set by concatenating the canonical bytes of single labels, which must be in order.
     pub fn from_pieces<'p>(pieces: impl Iterator<Item = &'p [u8]>) -> Self {
         let mut bytes: SmallVec<u8, 512> = SmallVec::new();
         for piece in pieces {
@@ -140,7 +140,7 @@ impl Labels {
 /// A label within canonical bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LabelPair<'a> {
-    /// Name and value with their lengths.
+    /// The canonical bytes of the whole label: its name and its value, each preceded by its length.
     pub bytes: &'a [u8],
     /// The label's name.
     pub name: &'a [u8],
@@ -148,7 +148,7 @@ pub struct LabelPair<'a> {
     pub value: &'a [u8],
 }
 
-/// The labels of bytes that [`check_canonical`] accepts.
+/// Iterates over the labels in `bytes`, which must have passed [`check_canonical`].
 #[inline]
 pub fn canonical_pairs(bytes: &[u8]) -> impl Iterator<Item = LabelPair<'_>> {
     CanonicalPairs(bytes)
@@ -171,8 +171,9 @@ impl<'a> Iterator for CanonicalPairs<'a> {
     }
 }
 
-/// Returns the name or value with which `bytes` begin, and the bytes after it. Nearly all lengths take one byte. That
-/// case avoids [`Reader::varint`], which the compiler doesn't inline into the comparison of label sets.
+/// Splits off the name or value at the start of `bytes`, and returns it with the remaining bytes. Nearly all lengths
+/// take one byte. That case has a fast path, because the compiler doesn't inline [`Reader::varint`] into the comparison
+/// of label sets.
 #[inline(always)]
 fn split_text(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     if let [length @ 0..0x80, rest @ ..] = bytes {
@@ -246,7 +247,8 @@ impl<'a> IntoIterator for &'a Labels {
 }
 
 impl Ord for Labels {
-    /// Prometheus's `labels.Compare`: pairwise by name, then value; a prefix comes first.
+    /// Orders sets like Prometheus's `labels.Compare`: label by label, first by name and then by value. A set that is a
+    /// prefix of another comes first.
     fn cmp(&self, other: &Self) -> Ordering {
         // Sets that are compared usually have a common prefix. The labels that lie within it are skipped.
         let words = self.0.as_chunks::<8>().0.iter().zip(other.0.as_chunks::<8>().0);
@@ -254,7 +256,7 @@ impl Ord for Labels {
         let from: usize = canonical_pairs(&self.0[..equal])
             .map(|pair| pair.bytes.len())
             .sum();
-        // UTF-8 sorts as its bytes do.
+        // Comparing bytes is enough, because UTF-8 texts sort in the order of their bytes.
         let mut others = canonical_pairs(&other.0[from..]);
         for pair in canonical_pairs(&self.0[from..]) {
             let Some(other) = others.next() else {
@@ -317,7 +319,7 @@ impl LabelsBuilder {
         Self::default()
     }
 
-    /// Sets a label; an empty value deletes it, as does an empty name.
+    /// Sets a label. An empty value deletes the label, and an empty name is ignored.
     pub fn set(&mut self, name: &str, value: &str) -> &mut Self {
         if value.is_empty() || name.is_empty() {
             return self.del(name);
@@ -433,7 +435,8 @@ mod tests {
     #[test]
     fn order_is_by_pairs_not_by_bytes() {
         let set = |pairs: &[(&str, &str)]| Labels::from_pairs(pairs.iter().copied()).unwrap();
-        // In canonical bytes the longer name would sort last because its length comes first.
+        // Comparing the canonical bytes directly would sort the longer name last, because each name is preceded by its
+        // length.
         assert!(set(&[("aa", "x")]) < set(&[("b", "x")]));
         assert!(set(&[("a", "x")]) < set(&[("a", "x"), ("b", "y")]));
         assert!(set(&[("a", "10")]) < set(&[("a", "9")]));

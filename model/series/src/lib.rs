@@ -1,6 +1,6 @@
-//! What a series is: its labels, how it is selected, and what its samples look like in memory.
+//! The data model of series: their labels, their matchers, and their samples in memory.
 //!
-//! Storage, queries and protocols share these types. Whatever only one of them needs stays there.
+//! Storage, queries and protocols share these types. A type that only one of them needs belongs in that crate instead.
 
 pub mod columns;
 mod exemplar;

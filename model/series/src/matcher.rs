@@ -49,7 +49,7 @@ pub enum Values<'a> {
 }
 
 impl<'a> Values<'a> {
-    /// How many there are.
+    /// Returns the number of values.
     pub fn count(self) -> usize {
         match self {
             Values::One(_) => 1,
@@ -57,7 +57,7 @@ impl<'a> Values<'a> {
         }
     }
 
-    /// Whether a value is one of them.
+    /// Whether `value` is one of the listed values.
     pub fn contains(self, value: &str) -> bool {
         match self {
             Values::One(only) => only == value,
@@ -81,7 +81,7 @@ pub struct Matcher {
     name: String,
     op: MatchOp,
     value: String,
-    /// Present exactly for `Re` and `Nre`.
+    /// The compiled expression. It is set if and only if the operator is `Re` or `Nre`.
     regex: Option<GoRegex>,
 }
 
@@ -115,7 +115,7 @@ impl Matcher {
         self.op
     }
 
-    /// The text compared with, or the expression's source.
+    /// Returns the text that labels are compared with, or the source of the regular expression.
     pub fn value(&self) -> &str {
         &self.value
     }
@@ -140,7 +140,7 @@ impl Matcher {
         self.matches("")
     }
 
-    /// Returns the only values that pass, if they can be listed. That is the case for `=`, and for `=~` with a list of
+    /// Returns all values that pass, if they can be listed. That is the case for `=`, and for `=~` with a list of
     /// values.
     pub fn values(&self) -> Option<Values<'_>> {
         self.positive_values().filter(|_| !self.is_negative())
@@ -155,7 +155,8 @@ impl Matcher {
         }
     }
 
-    /// Returns the prefixes of the values that the positive form accepts, if there are several but fewer than `max`.
+    /// Returns the possible prefixes of the values that the positive form accepts. Returns `None` unless there are at
+    /// least two and fewer than `max`.
     pub fn positive_starts(&self, max: usize) -> Option<impl Iterator<Item = Start<'_>>> {
         self.regex.as_ref().and_then(|regex| regex.starts(max))
     }
@@ -173,7 +174,7 @@ impl Matcher {
         matches!(self.op, MatchOp::Ne | MatchOp::Nre)
     }
 
-    /// A prefix that every value accepted by the positive form has; often empty.
+    /// Returns a prefix that all values accepted by the positive form have in common. It is often empty.
     pub fn positive_prefix(&self) -> &str {
         match &self.regex {
             None => &self.value,

@@ -1,6 +1,7 @@
 //! Metric metadata: the type, help and unit of each metric family.
 
-/// The suffixes of the names of counters, and of the series of histograms and summaries that count up.
+/// The name suffixes of series that only count up: those of counters, and the cumulative series of histograms and
+/// summaries.
 pub const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_count", "_sum", "_bucket"];
 
 /// What the values of a metric family mean.

@@ -8,8 +8,9 @@ pub struct Needs<'a> {
     /// The reader uses only the labels with these names, and doesn't depend on the order of the series. Other labels
     /// may be left out, and the series may come in any order.
     pub labels: Option<&'a [String]>,
-    /// Together with `newest_only` and `labels`: the reader uses no values, and only counts the series that have one.
-    /// Series whose remaining labels are equal may be returned as one, unless their newest sample is a stale marker.
+    /// The reader uses no values, and only counts the series that have a value. This applies only together with
+    /// `newest_only` and `labels`. Series whose remaining labels are equal may then be returned as one, unless their
+    /// newest sample is a stale marker.
     pub count_only: bool,
     /// The reader doesn't use start timestamps.
     pub without_starts: bool,

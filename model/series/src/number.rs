@@ -1,4 +1,4 @@
-//! Numbers as Go's `strconv` and `encoding/json` write them, which is how Prometheus's clients know them.
+//! Formats numbers as Go's `strconv` and `encoding/json` do, because that is what Prometheus's clients expect.
 
 use std::fmt::Write;
 
@@ -9,7 +9,8 @@ fn push_integer(out: &mut String, value: u64) {
     out.push_str(itoa::Buffer::new().format(value));
 }
 
-/// A sample's value in vectors and matrices: shortest digits, with an exponent below 1e-6 and from 1e21.
+/// Appends a sample's value as it appears in vectors and matrices. It has the shortest digits that read back the same,
+/// and uses an exponent if the magnitude is below 1e-6 or at least 1e21.
 pub fn push_value(out: &mut String, value: f64) {
     let magnitude = value.abs();
     if magnitude != 0.0 && magnitude.is_finite() && !(1e-6..1e21).contains(&magnitude) {
@@ -19,7 +20,8 @@ pub fn push_value(out: &mut String, value: f64) {
     }
 }
 
-/// A scalar's value: shortest digits, never with an exponent. Go's `FormatFloat(v, 'f', -1, 64)`.
+/// Appends a scalar's value, like Go's `FormatFloat(v, 'f', -1, 64)`. It has the shortest digits that read back the
+/// same, and never an exponent.
 pub fn push_decimal(out: &mut String, value: f64) {
     if value.is_nan() {
         return out.push_str("NaN");
@@ -51,7 +53,8 @@ pub fn format_decimal(value: f64) -> String {
     text
 }
 
-/// A float as Go's `%v`: the shortest digits that read back the same, with an exponent below 1e-4 and from 1e+06 on.
+/// Formats a float like Go's `%v`. It has the shortest digits that read back the same, and uses an exponent if the
+/// magnitude is below 1e-4 or at least 1e+06.
 pub fn format_number(value: f64) -> String {
     if let Some(text) = non_finite(value) {
         return text.to_owned();
@@ -74,7 +77,7 @@ pub fn non_finite(value: f64) -> Option<&'static str> {
     }
 }
 
-/// Go's `FormatFloat(v, 'e', -1, 64)` of a finite number: at least two digits of exponent, signed.
+/// Appends a finite number like Go's `FormatFloat(v, 'e', -1, 64)`. The exponent has a sign and at least two digits.
 fn push_exponent(out: &mut String, value: f64) {
     let text = format!("{value:e}");
     let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
@@ -85,7 +88,8 @@ fn push_exponent(out: &mut String, value: f64) {
     let _infallible = write!(out, "{digits}e{sign}{exponent:0>2}");
 }
 
-/// A sample's timestamp in vectors and matrices: seconds, with three decimals unless they are zero.
+/// Appends a sample's timestamp as it appears in vectors and matrices: in seconds, with three decimals unless all three
+/// are zero.
 pub fn push_timestamp(out: &mut String, timestamp_ms: i64) {
     let sign = if timestamp_ms < 0 { "-" } else { "" };
     let seconds = timestamp_ms.unsigned_abs() / 1_000;
@@ -120,7 +124,7 @@ mod tests {
 
     #[test]
     fn values_like_go() {
-        // Made with strconv.AppendFloat under Prometheus's rule for the format.
+        // The expected texts come from Go's `strconv.AppendFloat`, with the format chosen as Prometheus chooses it.
         for (value, want) in [
             (0.0, "0"),
             (-0.0, "-0"),

@@ -74,7 +74,7 @@ pub fn read_escape(text: &[u8], delimiter: u8, value: &mut Vec<u8>) -> Result<us
                 code_point(found)
             )));
         };
-        // Eight hexadecimal digits fill a u32 exactly.
+        // This can't overflow, because an escape has at most eight hexadecimal digits, which fit in a `u32`.
         code = code.wrapping_mul(radix).wrapping_add(digit);
     }
     if code > highest {
@@ -85,7 +85,7 @@ pub fn read_escape(text: &[u8], delimiter: u8, value: &mut Vec<u8>) -> Result<us
         ('u' | 'U', Some(character)) => {
             value.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
         }
-        // `highest` bounds it to a byte.
+        // The cast loses nothing, because `code` was checked against `highest`, which is a byte for these escapes.
         _ => value.push(code as u8),
     }
     Ok(prefix + digits)
@@ -117,7 +117,8 @@ fn code_point(character: char) -> String {
     }
 }
 
-/// Quotes bytes as Go's `%q` does: escapes for what doesn't print, `\x` for what isn't UTF-8.
+/// Quotes bytes as Go's `%q` does. Unprintable characters are escaped, and bytes that aren't UTF-8 are written with
+/// `\x`.
 pub fn quote(bytes: &[u8]) -> String {
     let mut quoted = String::with_capacity(bytes.len() + 2);
     quoted.push('"');
@@ -166,7 +167,7 @@ fn push_escaped(quoted: &mut String, character: char) {
     }
 }
 
-/// Go's `unicode.IsPrint` but for unassigned code points, which count as printable here.
+/// Like Go's `unicode.IsPrint`, except that unassigned code points count as printable.
 fn is_printable(character: char) -> bool {
     let invisible = matches!(character,
         '\u{ad}' | '\u{600}'..='\u{605}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}'

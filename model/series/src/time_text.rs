@@ -6,9 +6,9 @@ use jiff::{SignedDuration, Timestamp};
 pub const HOUR_MS: i64 = 3_600_000;
 /// A day of 24 hours in milliseconds.
 pub const DAY_MS: i64 = 24 * HOUR_MS;
-/// The most by which the clocks of two nodes that take writes can differ. A stored time that is further ahead than this
-/// shows that the clocks were set back. The value is part of format level 7, because the result of applying a Raft
-/// entry depends on it.
+/// The maximum difference between the clocks of two nodes that accept writes. If a stored time is further in the future
+/// than this, the clocks must have been set back. The value is part of format level 7, because the result of applying a
+/// Raft entry depends on it.
 pub const MAX_CLOCK_LAG_MS: i64 = 5 * 60_000;
 
 /// Formats a time in Unix milliseconds as an RFC 3339 date, such as `2026-11-21T12:00:00.5Z`. A time beyond the year

@@ -1,5 +1,5 @@
-//! Unsigned LEB128 integers, the length prefix of the stored formats, and a cursor over
-//! untrusted bytes that returns `None` instead of reading past the end.
+//! Unsigned LEB128 integers, which the stored formats use as length prefixes. The module also has a reader for
+//! untrusted bytes, which returns `None` instead of reading past the end.
 
 /// The most bytes an encoded `u64` takes.
 pub const MAX_LEN: usize = 10;
@@ -38,7 +38,7 @@ pub fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// Reads forward over bytes that may be corrupt. Every method returns `None` when they are.
+/// Reads forward over bytes that may be corrupt. Every method returns `None` if the bytes are malformed.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'a> {
     bytes: &'a [u8],
@@ -78,7 +78,7 @@ impl<'a> Reader<'a> {
         Some(byte)
     }
 
-    /// A LEB128 integer in its shortest form: one value has one encoding.
+    /// Reads a LEB128 integer. Only the shortest form is accepted, so each value has exactly one encoding.
     #[inline]
     pub fn varint(&mut self) -> Option<u64> {
         let first = *self.bytes.get(self.at)?;

@@ -63,9 +63,9 @@ pub enum Field {
     Name,
     /// The [service](Span::service), which every span has.
     Service,
-    /// The [word](crate::Kind::name) of the kind.
+    /// The [name](crate::Kind::name) of the span's kind.
     Kind,
-    /// The [word](crate::Status::name) of the status.
+    /// The [name](crate::Status::name) of the span's status.
     Status,
     /// The message of the status.
     StatusMessage,

@@ -62,13 +62,13 @@ macro_rules! id {
 }
 
 id!(
-    /// The id of a trace. Stored spans never have 0.
+    /// The id of a trace. In stored spans, it is never 0.
     TraceId(u128),
     "trace",
     32
 );
 id!(
-    /// The id of a span within its trace. Stored spans never have 0.
+    /// The id of a span within its trace. In stored spans, it is never 0.
     SpanId(u64),
     "span",
     16

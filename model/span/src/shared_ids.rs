@@ -5,8 +5,9 @@ use std::collections::{HashMap, HashSet};
 use crate::ids::SpanId;
 use crate::span::{Kind, Span};
 
-/// Makes each server span that has the id of a client span a child of that client. The server span gets the lowest
-/// unused id, and takes over the children of the shared id. Jaeger and Tempo do the same before they show a trace.
+/// If a server span has the same id as a client span, makes it a child of that client span. The server span gets the
+/// lowest unused id, and becomes the parent of the spans whose parent was the shared id. Jaeger and Tempo do the same
+/// before they show a trace.
 pub fn separate_shared_ids(trace: &mut [Span]) {
     let clients = trace.iter().filter(|span| span.kind == Kind::Client);
     let clients: HashSet<SpanId> = clients.map(|span| span.span_id).collect();
@@ -14,7 +15,8 @@ pub fn separate_shared_ids(trace: &mut [Span]) {
     if !trace.iter().any(is_shared) {
         return;
     }
-    // The id of a missing parent is not free either, since its orphans would get a false parent.
+    // An id that occurs only as a parent id counts as used too. Reusing it would give the missing span's children a
+    // false parent.
     let used = trace.iter().flat_map(|span| [Some(span.span_id), span.parent_id]);
     let used: HashSet<SpanId> = used.flatten().collect();
     let unused = (1..=u64::MAX).map(SpanId).filter(|id| !used.contains(id));

@@ -4,7 +4,7 @@ use super::bounds::exponential_bound;
 use super::side::{Number, Side, forward};
 use super::{CounterResetHint, Histogram, Span};
 
-/// Histograms with exponential and with custom buckets don't mix.
+/// The error of combining a histogram that has exponential buckets with one that has custom buckets.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("cannot apply this operation on histograms with a mix of exponential and custom bucket schemas")]
 pub struct IncompatibleSchemas;
@@ -12,9 +12,9 @@ pub struct IncompatibleSchemas;
 /// The conflicts that had to be resolved to add two histograms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Reconciled {
-    /// One histogram says that there was a counter reset, and the other that there was none.
+    /// One histogram's hint says that there was a counter reset, and the other's hint says that there was no reset.
     pub counter_reset_collision: bool,
-    /// Custom bounds differed; those that both have were kept.
+    /// The custom bounds differed, so only the bounds that both histograms have were kept.
     pub custom_bounds: bool,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Sum<T> {
 }
 
 impl Sum<f64> {
-    /// Takes a histogram's parts.
+    /// Moves the contents of a histogram into a sum, and leaves the histogram empty.
     pub(super) fn take(histogram: &mut Histogram) -> Sum<f64> {
         let own = std::mem::take(histogram);
         Sum {
@@ -141,7 +141,7 @@ impl<T: Number> Sum<T> {
     fn reconcile_zero_bucket(&mut self, other: &Histogram) -> f64 {
         let mut their_count = other.zero_count;
         let mut their_threshold = other.zero_threshold;
-        // The loop ends because a threshold only grows, and only to the bounds of buckets.
+        // The loop terminates because a threshold can only grow, and only to the bound of some bucket.
         while their_threshold != self.zero_threshold {
             if self.zero_threshold > their_threshold {
                 (their_count, their_threshold) = other.zero_bucket_view().widened(self.zero_threshold);
@@ -227,8 +227,8 @@ impl Histogram {
         }
     }
 
-    /// Adds another histogram. The result has the coarser schema, the wider zero bucket, or the common custom bounds.
-    /// After an error nothing has changed.
+    /// Adds another histogram. The result has the coarser of the two schemas and the wider of the two zero buckets.
+    /// With custom buckets, it has the bounds that both have. On an error, this histogram is unchanged.
     pub fn add(&mut self, other: &Histogram) -> Result<Reconciled, IncompatibleSchemas> {
         self.add_signed(other, 1.0)
     }
@@ -293,7 +293,8 @@ impl Histogram {
         }
     }
 
-    /// Lowers the resolution of exponential buckets; a schema that is not coarser changes nothing.
+    /// Lowers the resolution of exponential buckets to the schema `target`. Does nothing unless `target` is coarser
+    /// than the current schema.
     pub fn reduce_resolution(&mut self, target: i32) {
         if self.uses_custom_buckets() || target >= self.schema {
             return;
@@ -399,7 +400,7 @@ mod tests {
             positive_buckets: vec![1.0, 2.0, 4.0],
             ..Histogram::default()
         };
-        // Reaches into the bucket (1, 2], which is populated, so the zero bucket has to end at 2.
+        // This zero threshold lies inside the populated bucket (1, 2], so the sum's zero bucket has to end at 2.
         let wide = Histogram {
             zero_threshold: 1.5,
             zero_count: 10.0,

@@ -1,7 +1,7 @@
-//! A histogram as bytes.
+//! The stored encoding of a histogram.
 //!
-//! Counts that are whole numbers take a varint each, those of buckets as the difference from the bucket before. The
-//! caller adds a checksum. This module checks that the bytes are complete and consistent.
+//! Counts that are whole numbers take a varint each. A bucket's count is then stored as its difference from the
+//! previous bucket's. The caller adds a checksum. This module checks that the bytes are complete and consistent.
 
 use super::{CounterResetHint, Histogram, HistogramError, Span};
 use crate::varint::{Reader, put_i64, put_u64, unzigzag, zigzag};
@@ -9,7 +9,7 @@ use crate::varint::{Reader, put_i64, put_u64, unzigzag, zigzag};
 /// The format version, which is stored in the first byte.
 const VERSION: u8 = 1;
 
-/// Bits of the second byte; the lowest two are the counter reset hint.
+/// The flags in the second byte. Its lowest two bits hold the counter reset hint.
 const INTEGRAL: u8 = 1 << 2;
 const ZERO_THRESHOLD_IS_ZERO: u8 = 1 << 3;
 const ZERO_THRESHOLD_IS_DEFAULT: u8 = 1 << 4;
@@ -18,7 +18,7 @@ const KNOWN_FLAGS: u8 = 0b1_1111;
 /// The zero threshold that clients use by default: 2^-128.
 const DEFAULT_ZERO_THRESHOLD: f64 = 1.0 / (1_u128 << 127) as f64 / 2.0;
 
-/// Integers up to here are exact as floats.
+/// Floats represent all integers up to this value exactly.
 const MAX_EXACT: f64 = (1_u64 << 53) as f64;
 
 /// Why bytes are not a histogram.
@@ -36,7 +36,7 @@ pub enum HistogramDecodeError {
 }
 
 impl Histogram {
-    /// Appends the histogram in its stored form. Every bit of it comes back from [`Histogram::decode`].
+    /// Appends the histogram in its stored form. [`Histogram::decode`] restores it bit for bit.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let counts = [self.count, self.zero_count].into_iter();
         let mut counts = counts
@@ -160,7 +160,7 @@ fn read_count(reader: &mut Reader<'_>, integral: bool) -> Option<f64> {
 }
 
 fn read_side(reader: &mut Reader<'_>, integral: bool) -> Option<(Vec<Span>, Vec<f64>)> {
-    // A span takes two bytes at least.
+    // A span takes at least two bytes, so a larger count must be corrupt.
     let spans = reader.varint_usize().filter(|n| *n <= reader.remaining() / 2)?;
     let spans: Vec<Span> = (0..spans)
         .map(|_| {

@@ -4,7 +4,7 @@ use super::bounds::bound;
 use super::side::{forward, reverse};
 use super::{CUSTOM_SCHEMA, Histogram};
 
-/// One bucket and what is in it.
+/// A bucket with its bounds and its count.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Bucket {
     /// Lower bound.
@@ -15,7 +15,7 @@ pub struct Bucket {
     pub lower_inclusive: bool,
     /// Whether an observation equal to the upper bound belongs here.
     pub upper_inclusive: bool,
-    /// Observations.
+    /// The number of observations in the bucket.
     pub count: f64,
 }
 
@@ -49,7 +49,7 @@ impl Histogram {
             .map(|(index, count)| self.negative_bucket(index, count))
     }
 
-    /// The negative buckets by descending distance from zero: by ascending bounds.
+    /// Returns the negative buckets by descending distance from zero, which is the ascending order of their bounds.
     pub fn negative_descending(&self) -> impl Iterator<Item = Bucket> + '_ {
         reverse(&self.negative_spans, &self.negative_buckets)
             .map(|(index, count)| self.negative_bucket(index, count))
@@ -122,7 +122,7 @@ mod tests {
             let mut down: Vec<Bucket> = histogram.descending().filter(|bucket| !bucket.count.is_nan()).collect();
             down.reverse();
             prop_assert_eq!(&up, &down);
-            // A wide zero bucket can cover other buckets, so the order is checked only without one.
+            // A wide zero bucket can overlap other buckets, so the order is checked only if the zero threshold is 0.
             prop_assert!(histogram.zero_threshold > 0.0 || up.is_sorted_by(|a, b| a.upper <= b.upper));
         }
     }

@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use super::Histogram;
 use crate::number::{push_timestamp, push_value};
 
-/// `[time,{"count":…,"sum":…,"buckets":[[boundaries,"lower","upper","count"],…]}]`; empty buckets are left out.
+/// Appends a histogram sample as `[time,{"count":…,"sum":…,"buckets":[[boundaries,"lower","upper","count"],…]}]`. Empty
+/// buckets are left out.
 pub fn push_point(out: &mut String, timestamp_ms: i64, histogram: &Histogram) {
     out.push('[');
     push_timestamp(out, timestamp_ms);
@@ -17,7 +18,7 @@ pub fn push_point(out: &mut String, timestamp_ms: i64, histogram: &Histogram) {
     for bucket in histogram.ascending().filter(|bucket| bucket.count != 0.0) {
         out.push_str(if any { "," } else { ",\"buckets\":[" });
         any = true;
-        // Which bounds belong to the bucket: the upper, the lower, none, both.
+        // This code says which bounds are inclusive: 0 for the upper, 1 for the lower, 2 for neither and 3 for both.
         let boundaries = match (bucket.lower_inclusive, bucket.upper_inclusive) {
             (false, true) => 0,
             (true, false) => 1,

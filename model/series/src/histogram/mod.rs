@@ -1,8 +1,10 @@
 //! Native histograms: samples that hold a whole distribution.
 //!
-//! A histogram counts observations in exponential buckets of a resolution called schema, mirrored for negative numbers
-//! around a zero bucket, or in custom buckets between explicit bounds. Only populated runs of buckets, *spans*, are
-//! kept. Operations give the same results as in Prometheus, to the bit as far as its sources show.
+//! A histogram has either exponential or custom buckets. The resolution of exponential buckets is called the *schema*.
+//! They are mirrored for negative numbers, with a zero bucket in between. Custom buckets lie between explicit bounds.
+//! Only runs of populated buckets, called *spans*, are stored.
+//!
+//! Operations give the same results as in Prometheus. As far as its source code shows, they are equal bit for bit.
 
 mod add;
 mod bounds;
@@ -33,7 +35,8 @@ pub const MIN_SCHEMA: i32 = -4;
 
 /// The finest exponential schema.
 pub const MAX_SCHEMA: i32 = 8;
-/// The finest schema that is reserved for exponential buckets. Those above [`MAX_SCHEMA`] are reduced to it.
+/// The finest schema that is reserved for exponential buckets. Schemas above [`MAX_SCHEMA`] are reduced to
+/// `MAX_SCHEMA`.
 pub const FINEST_SCHEMA: i32 = 52;
 
 /// What is known of a counter reset between a histogram and the one before it in its series.
@@ -76,28 +79,31 @@ impl CounterResetHint {
 /// A stretch of buckets without a gap.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Hash)]
 pub struct Span {
-    /// For the first span the index of its first bucket, for others the number of buckets skipped since the last.
+    /// For the first span, the index of its first bucket. For any later span, the number of buckets between it and the
+    /// previous span.
     pub offset: i32,
-    /// How many buckets.
+    /// The number of buckets in the span.
     pub length: u32,
 }
 
-/// A native histogram. Counts are floats and absolute; those of integer histograms below 2^53 are exact.
+/// A native histogram. Its counts are absolute, not deltas, and are stored as floats. The counts of an integer
+/// histogram are exact below 2^53.
 ///
-/// Operations expect a layout that [`Histogram::check_layout`] accepts, and give such a layout.
+/// Operations expect a layout that [`Histogram::check_layout`] accepts, and their results have such a layout too.
 #[derive(Clone, Debug, Default)]
 pub struct Histogram {
     /// Whether the counter was reset since the previous sample.
     pub counter_reset_hint: CounterResetHint,
-    /// Each bucket is 2^(2^-schema) times as wide as the one before; [`CUSTOM_SCHEMA`] for custom buckets.
+    /// The resolution: each bucket is 2^(2^-schema) times as wide as the previous one. It is [`CUSTOM_SCHEMA`] for
+    /// custom buckets.
     pub schema: i32,
     /// Half the width of the zero bucket.
     pub zero_threshold: f64,
-    /// Observations in the zero bucket.
+    /// The number of observations in the zero bucket.
     pub zero_count: f64,
-    /// All observations.
+    /// The total number of observations.
     pub count: f64,
-    /// Sum of all observations; the stale NaN for a stale marker.
+    /// The sum of all observations. In a stale marker, it is the stale NaN.
     pub sum: f64,
     /// Where the positive buckets, or the custom ones, are.
     pub positive_spans: Vec<Span>,
@@ -107,7 +113,7 @@ pub struct Histogram {
     pub positive_buckets: Vec<f64>,
     /// One count for each bucket of the negative spans.
     pub negative_buckets: Vec<f64>,
-    /// Upper bounds of custom buckets, ascending, without the last one, +Inf.
+    /// The upper bounds of the custom buckets, in ascending order. The last bound, +Inf, is implied.
     pub custom_values: Vec<f64>,
 }
 

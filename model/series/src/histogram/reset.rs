@@ -16,7 +16,7 @@ impl Histogram {
         }
     }
 
-    /// Whether this histogram cannot have resulted from adding observations to `previous`.
+    /// Whether a reset must have happened, because adding observations to `previous` can't result in this histogram.
     fn has_fallen(&self, previous: &Histogram) -> bool {
         if self.count < previous.count || self.uses_custom_buckets() != previous.uses_custom_buckets() {
             return true;
@@ -73,12 +73,13 @@ impl Histogram {
             || fell(&self.negative_buckets, &previous.negative_buckets)
     }
 
-    /// Returns the hint of a sample that is read back from storage, as Prometheus's chunks give it.
+    /// Returns the hint of a sample that is read back from storage, as Prometheus's chunks would give it.
     ///
-    /// A gauge stays a gauge. A sample that can have grown from `previous` is known not to be a reset. For any other
-    /// sample the hint is unknown, because samples in between may have been lost.
+    /// A gauge stays a gauge. If the sample can be the result of adding observations to `previous`, the hint says that
+    /// there was no reset. For any other sample the hint is unknown, because samples in between may have been lost.
     ///
-    /// `previous` is the sample just before this one in its series, or `None` if there is none or if it is a float.
+    /// `previous` is the sample just before this one in its series. It is `None` if there is no such sample, or if that
+    /// sample is a float.
     pub fn stored_hint(&self, previous: Option<&Histogram>) -> CounterResetHint {
         if self.counter_reset_hint == CounterResetHint::Gauge {
             return CounterResetHint::Gauge;
@@ -102,7 +103,7 @@ impl Histogram {
     }
 }
 
-/// Whether any bucket holds less than before. Only buckets whose index `counts` accepts are compared.
+/// Whether any bucket has a lower count than before. A bucket is compared only if `counts` returns true for its index.
 fn falls(now: &Side<f64>, before: &Side<f64>, counts: impl Fn(i64) -> bool) -> bool {
     let mut now = now.iter().filter(|(index, _)| counts(*index)).peekable();
     for (index, count_before) in before.iter().filter(|(index, _)| counts(*index)) {

@@ -28,7 +28,7 @@ impl Number for f64 {
     }
 }
 
-/// (index, content) of each bucket, ascending by index.
+/// Returns the index and the content of each bucket, in ascending order of index.
 pub(super) fn forward<'a, T: Copy>(
     spans: &'a [Span],
     buckets: &'a [T],
@@ -41,7 +41,7 @@ pub(super) fn forward<'a, T: Copy>(
     ranges.flatten().zip(buckets.iter().copied())
 }
 
-/// (index, content) of each bucket, descending by index.
+/// Returns the index and the content of each bucket, in descending order of index.
 pub(super) fn reverse<'a, T: Copy>(
     spans: &'a [Span],
     buckets: &'a [T],
@@ -74,7 +74,7 @@ impl<T: Number> Side<T> {
         }
     }
 
-    /// Takes over spans and buckets that belong together.
+    /// Creates a side from spans and their buckets.
     pub(super) fn of(spans: Vec<Span>, buckets: Vec<T>) -> Side<T> {
         let reach = |span: &Span| i64::from(span.offset) + i64::from(span.length);
         let end = spans.iter().map(reach).sum();
@@ -140,8 +140,8 @@ impl<T: Number> Side<T> {
         *self = kept;
     }
 
-    /// Adds `sign` times each bucket of `other`, which must be at the same schema. Buckets that end at or below
-    /// `zero_threshold` are left out: their content is in the zero bucket.
+    /// Adds `sign` times each bucket of `other`, which must have the same schema. Buckets that end at or below
+    /// `zero_threshold` are skipped, because their counts are already in the zero bucket.
     pub(super) fn add(&mut self, other: &Side<f64>, sign: f64, zero_threshold: Option<(f64, i32)>) {
         let is_inside_zero = |index: i64| {
             zero_threshold.is_some_and(|(threshold, schema)| exponential_bound(index, schema) <= threshold)
@@ -174,7 +174,7 @@ impl<T: Number> Side<T> {
     }
 }
 
-/// Gives memory back if much of it is unused.
+/// Shrinks the vector if much of its capacity is unused.
 fn drop_spare<T>(buckets: &mut Vec<T>) {
     if buckets.capacity() > buckets.len() * 2 {
         buckets.shrink_to_fit();

@@ -140,11 +140,11 @@ impl HistogramSum {
 /// No sum can overflow while the total magnitude of all added histograms is below this value.
 const FAR_FROM_OVERFLOW: f64 = 1e307;
 
-/// The mean of histograms. It is computed as the sum divided by their number until a sum would overflow, and as an
-/// incremental mean from then on.
+/// The mean of histograms. Normally it is computed as their sum divided by their number. Once the sum would overflow,
+/// it switches to an incremental mean.
 #[derive(Clone, Debug)]
 pub struct HistogramMean {
-    /// The sum, or the mean once `incremental`.
+    /// The sum of the histograms, or their mean if `incremental` is set.
     value: Sum<Compensated>,
     count: f64,
     incremental: bool,

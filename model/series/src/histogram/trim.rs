@@ -1,4 +1,4 @@
-//! What is left of a histogram above or below a value: the operators `</` and `>/`.
+//! Trims a histogram to the observations above or below a value. This implements the operators `</` and `>/`.
 
 use super::{Bucket, Histogram};
 

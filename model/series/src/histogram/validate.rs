@@ -11,7 +11,7 @@ pub enum HistogramError {
          buckets, or {CUSTOM_SCHEMA} for custom buckets, got schema {0}"
     )]
     Schema(i32),
-    /// A span begins before the end of the one before it.
+    /// A span overlaps the previous span.
     #[error("{side}span number {number} with offset {offset}: histogram has a span whose offset is negative")]
     SpanOffset {
         /// The prefix of the message that names the side, including its separator.
@@ -21,7 +21,7 @@ pub enum HistogramError {
         /// The offset of the span.
         offset: i32,
     },
-    /// There are more or fewer counts than buckets in spans.
+    /// The number of counts differs from the number of buckets in the spans.
     #[error(
         "{side}spans need {needed} buckets, have {found} buckets: histogram spans specify different number of \
          buckets than provided"
@@ -34,10 +34,10 @@ pub enum HistogramError {
         /// The number of counts that the histogram has.
         found: usize,
     },
-    /// The spans reach further than any bucket may.
+    /// The spans reach beyond the valid range of bucket indexes.
     #[error("{0}spans reach beyond the last possible bucket")]
     SpanRange(&'static str),
-    /// The zero threshold is not a possible width of a zero bucket.
+    /// The zero threshold is negative or NaN.
     #[error("histogram has a zero threshold of {0}, which must be a number that is not negative")]
     ZeroThreshold(f64),
     /// A bucket's count is below zero.
@@ -75,7 +75,7 @@ pub enum HistogramError {
     /// A custom bound is NaN.
     #[error("custom buckets: histogram custom bounds must not be NaN")]
     CustomNan,
-    /// The last bound, +Inf, is implied.
+    /// The custom bounds include +Inf, which must be left implicit.
     #[error(
         "custom buckets: last +Inf bound must not be explicitly defined: histogram custom bounds must be finite"
     )]
@@ -91,19 +91,19 @@ pub enum HistogramError {
         /// The total length of the spans.
         length: u64,
     },
-    /// Custom buckets have no zero bucket.
+    /// A histogram with custom buckets has a zero count, although it can't have a zero bucket.
     #[error("custom buckets: must have zero count of 0")]
     CustomZeroCount,
-    /// Custom buckets have no zero bucket.
+    /// A histogram with custom buckets has a zero threshold, although it can't have a zero bucket.
     #[error("custom buckets: must have zero threshold of 0")]
     CustomZeroThreshold,
-    /// Custom buckets have one side only.
+    /// A histogram with custom buckets has negative spans, although it can only have a positive side.
     #[error("custom buckets: must not have negative spans")]
     CustomNegativeSpans,
-    /// Custom buckets have one side only.
+    /// A histogram with custom buckets has negative buckets, although it can only have a positive side.
     #[error("custom buckets: must not have negative buckets")]
     CustomNegativeBuckets,
-    /// Exponential buckets have no explicit bounds.
+    /// A histogram with exponential buckets also has custom bounds.
     #[error("histogram with exponential schema must not have custom bounds")]
     ExponentialCustomBounds,
     /// The counts of an integer histogram don't add up.
@@ -150,8 +150,8 @@ impl Histogram {
         Ok(())
     }
 
-    /// Checks a histogram whose counts are integers: they must add up to the count, or stay below it if the sum is
-    /// NaN, because NaN is in no bucket.
+    /// Validates a histogram whose counts are integers. The buckets must add up to the total count. If the sum is NaN,
+    /// they may add up to less, because an observation of NaN is in no bucket.
     pub fn validate_integer(&self) -> Result<(), HistogramError> {
         self.validate()?;
         let buckets = self.negative_buckets.iter().chain(&self.positive_buckets);
@@ -167,7 +167,7 @@ impl Histogram {
         Ok(())
     }
 
-    /// Checks schema, spans and bounds: what operations rely on.
+    /// Checks the schema, the spans and the bounds. All operations rely on these being valid.
     pub fn check_layout(&self) -> Result<(), HistogramError> {
         if self.zero_threshold.is_nan() || self.zero_threshold < 0.0 {
             return Err(HistogramError::ZeroThreshold(self.zero_threshold));

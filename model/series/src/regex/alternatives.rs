@@ -15,7 +15,8 @@ const STEPS_MAX: usize = 4096;
 /// Like `STEPS_MAX`, but for sequences that may begin anywhere in the text. The limit applies to each starting
 /// position.
 const STEPS_FROM_ANYWHERE_MAX: usize = 512;
-/// The most characters in a narrow class. Such a class usually holds the different cases of one letter.
+/// The maximum number of characters in a *narrow* class. Such a class usually holds the upper and lower case of one
+/// letter.
 const NARROW_MAX: u32 = 4;
 
 /// Sorted sequences of characters and classes.
@@ -98,8 +99,8 @@ impl Alternatives {
         false
     }
 
-    /// Follows the branch that has the text's literal characters, and returns whether it matches. Branches through
-    /// classes are added to `open`.
+    /// Follows the branch that continues with the text's characters as literals, and returns whether it matches.
+    /// Branches that continue with a character class are added to `open`, to be followed later.
     fn follow(&self, text: &str, mut candidates: Candidates, open: &mut SmallVec<Candidates, 8>) -> bool {
         loop {
             if candidates.end - candidates.first == 1 {
@@ -150,7 +151,7 @@ impl Alternatives {
         }
     }
 
-    /// Whether the only sequence that is left matches to the end.
+    /// Whether the one remaining candidate matches the rest of the text.
     fn is_rest(&self, text: &str, candidates: Candidates) -> bool {
         let mut sequence = &self.sequence(candidates.first)[candidates.depth..];
         let mut at = candidates.at;
@@ -214,7 +215,8 @@ impl Alternatives {
     /// begin with anything.
     pub(super) fn starts(&self) -> Option<impl Iterator<Item = Start<'_>>> {
         let mut covered: Option<&str> = None;
-        // Iterate backwards, because a sequence with a class sorts after all those that its prefix covers.
+        // Iterate backwards. A sequence with a class sorts after all sequences that its literal prefix covers, so it is
+        // seen first and those can be skipped.
         let starts = (0..self.len()).rev().filter_map(move |at| {
             let text = start_of(self.sequence(at));
             if covered.is_some_and(|covered| text.starts_with(covered)) {
@@ -283,8 +285,8 @@ fn shared(a: &[u8], b: &[u8]) -> usize {
     a.iter().zip(b).take_while(|(a, b)| a == b).count()
 }
 
-/// Counts the steps that matching takes in the worst case. Wherever sequences diverge, a text can follow one literal
-/// character, one of the narrow classes, and all of the wide classes.
+/// Counts the steps that matching takes in the worst case. Wherever sequences diverge, a text can follow at most one
+/// branch with a literal character, one branch with a narrow class, and all branches with wider classes.
 struct Steps {
     is_narrow: Vec<bool>,
 }
@@ -293,8 +295,8 @@ struct Steps {
 #[derive(Default)]
 struct Fork {
     depth: usize,
-    /// The steps in the worst branch that begins with a literal character. `narrow` is the worst branch of a narrow
-    /// class, and `wide` is the sum of all other branches.
+    /// The number of steps in the worst branch that begins with a literal character. `narrow` has that of the worst
+    /// branch that begins with a narrow class, and `wide` has the sum of all other branches.
     character: usize,
     narrow: usize,
     wide: usize,
@@ -331,7 +333,8 @@ impl Steps {
             let next = sequences.get(at + 1).map_or(&[][..], |(next, _)| next);
             let mut same = shared(sequence, next);
             if same > 0 && sequence[same - 1] == CLASS {
-                // The two sequences have different classes here.
+                // The common prefix ends in a class marker, so the two sequences have different classes here. The fork
+                // is before the marker.
                 same -= 1;
             }
             // `steps` is the worst-case number of steps from the depth `bottom` on.
@@ -356,7 +359,7 @@ impl Steps {
     fn of_tail(item: Item) -> usize {
         match item.tail() {
             None | Some(ANY) => 1,
-            // The rest of the text has to be scanned.
+            // A tail of any other class has to scan the rest of the text, which is charged as a fixed number of steps.
             Some(_) => 32,
         }
     }

@@ -11,7 +11,7 @@ pub(super) struct Count {
     pub(super) greedy: bool,
 }
 
-/// Puts pieces together, from the inside out.
+/// Builds an expression from the pieces that the parser finds, beginning with the innermost ones.
 pub(super) trait Build {
     type Piece;
     /// Collects alternatives. The default value holds none.

@@ -10,11 +10,11 @@ pub(super) struct Flags {
     pub(super) swap_greed: bool,
 }
 
-/// A finished piece with the product of its nested repetition counts.
+/// A finished piece of the expression. `repeat` is the product of its nested repetition counts.
 pub(super) struct Node<P> {
     pub(super) piece: P,
     pub(super) repeat: u32,
-    /// Levels of groups and repetitions inside.
+    /// The nesting depth of the groups and repetitions inside the piece.
     pub(super) depth: usize,
 }
 

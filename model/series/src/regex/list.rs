@@ -1,5 +1,5 @@
 //! Converts an expression to a list of sequences, if that is possible. A *sequence* is one alternative, made of literal
-//! characters and character classes. Such a list needs no automaton, however long it is.
+//! characters and character classes. Such a list can be matched without an automaton, however long it is.
 
 use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange, Look};
 
@@ -9,7 +9,7 @@ use super::build::{Build, Count};
 pub(super) const CLASS: u8 = 0xff;
 /// The number of the class that has every character.
 pub(super) const ANY: u8 = 0;
-/// The number that no class has.
+/// The number that stands for no class.
 const NONE: u8 = u8::MAX;
 /// The most bytes that the sequences of an expression may have together.
 const LIST_BYTES_MAX: usize = 16 << 20;
@@ -21,7 +21,7 @@ const PRODUCT_MAX: usize = 4096;
 /// follow each of many hosts.
 const FEW: usize = 16;
 
-/// Where a sequence ends, and what may come after it.
+/// One sequence of a list: its end offset in the list's bytes, and the class of the characters that may follow it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Item {
     end: u32,
@@ -33,7 +33,7 @@ impl Item {
         self.end as usize
     }
 
-    /// Returns the class of which any number of characters may follow the sequence, such as `\d` in `a\d*`.
+    /// Returns the class whose characters may follow the sequence any number of times, such as `\d` in `a\d*`.
     pub(super) fn tail(self) -> Option<u8> {
         (self.tail != NONE).then_some(self.tail)
     }
@@ -47,9 +47,9 @@ pub(super) struct List {
     pub(super) items: Vec<Item>,
     /// Whether any text may come before a sequence.
     pub(super) anywhere: bool,
-    /// Whether nothing may come before, as `^` says.
+    /// Whether the list is anchored with `^`, so that nothing may come before it.
     at_start: bool,
-    /// Whether nothing may come after, as `$` says.
+    /// Whether the list is anchored with `$`, so that nothing may come after it.
     at_end: bool,
 }
 
@@ -57,7 +57,7 @@ pub(super) struct List {
 pub(super) enum Piece {
     Class(u8),
     List(Box<List>),
-    /// Needs an automaton.
+    /// A part that can't be represented as a list, and so needs an automaton.
     Unlisted,
 }
 
@@ -93,7 +93,7 @@ impl List {
         !self.anywhere && matches!(*self.items, [Item { tail: ANY, .. }]) && self.bytes.chunks(2).all(any)
     }
 
-    /// The sequences given, in their order.
+    /// Creates a list of the given sequences, in the same order.
     pub(super) fn of(sequences: &[(&[u8], Item)], anywhere: bool) -> List {
         let mut list = List {
             bytes: Vec::with_capacity(sequences.iter().map(|(bytes, _)| bytes.len()).sum()),
@@ -230,7 +230,7 @@ pub(super) struct Lister {
     bytes_left: usize,
 }
 
-/// The alternatives of a group; `None` once one can't be listed.
+/// The alternatives of a group, as a list. It becomes `None` as soon as one alternative can't be listed.
 pub(super) struct Many(Option<List>);
 
 impl Default for Many {
@@ -248,9 +248,9 @@ impl Lister {
         }
     }
 
-    /// Charges the size of `list` to the work budget. Once the budget is used up, this and all later pieces are
-    /// `Unlisted`. A part that can't be listed uses up the whole budget, because the expression can't be listed then
-    /// either.
+    /// Charges the size of `list` to the work budget. Once the budget is used up, this piece and all later ones are
+    /// `Unlisted`. If `list` is `None`, the whole budget is used up, because one piece that can't be listed means that
+    /// the whole expression can't be.
     fn spend(&mut self, list: Option<List>) -> Piece {
         let bytes = list.as_ref().map_or(usize::MAX, |list| list.bytes.len());
         self.bytes_left = self.bytes_left.saturating_sub(bytes);
@@ -276,7 +276,8 @@ impl Lister {
     }
 
     fn join(pieces: Vec<Piece>) -> Option<List> {
-        // Consecutive single sequences are joined first, so that a list is copied only once for all of them.
+        // Consecutive pieces that have a single sequence are first joined in `run`, so that the large list `all` is
+        // copied only once for all of them.
         let mut all = List::empty();
         let mut run = List::empty();
         for piece in pieces {

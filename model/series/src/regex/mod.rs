@@ -34,13 +34,14 @@ pub use search::Search;
 use shape::Shape;
 pub use texts::Texts;
 
-/// The longest expression accepted, in bytes. Reading one takes some fifty times its length in memory at worst.
+/// The maximum length of an expression, in bytes. At worst, parsing an expression takes about fifty times its length in
+/// memory.
 pub const MAX_PATTERN_BYTES: usize = 2 << 20;
 /// The longest expression accepted if it needs an automaton, in bytes. A plain list of alternatives needs none.
 pub const MAX_AUTOMATON_PATTERN_BYTES: usize = 128 << 10;
 /// The most memory the compiled automaton of one expression may take.
 const NFA_BYTES_MAX: usize = 8 << 20;
-/// The lazy DFA's cache per thread that searches.
+/// The size of the lazy DFA's cache. Each thread that searches has its own.
 const HYBRID_CACHE_BYTES: usize = 1 << 20;
 
 /// A compiled expression; a clone shares it.
@@ -98,7 +99,7 @@ impl GoRegex {
         Replacement::new(self.clone(), template)
     }
 
-    /// All texts that match, when the expression is a list of them.
+    /// Returns all texts that match, if the expression is just a list of texts.
     pub fn texts(&self) -> Option<&Texts> {
         match &self.inner.shape {
             Shape::Texts(texts) => Some(texts),
@@ -106,7 +107,8 @@ impl GoRegex {
         }
     }
 
-    /// Returns the prefixes that matching texts begin with, if there are several but fewer than `max`.
+    /// Returns the possible prefixes of matching texts. Returns `None` unless there are at least two and fewer than
+    /// `max`.
     pub fn starts(&self, max: usize) -> Option<impl Iterator<Item = Start<'_>>> {
         match &self.inner.shape {
             Shape::Alternatives(alternatives) if (2..max).contains(&alternatives.starts_max()) => {

@@ -10,7 +10,7 @@ use super::error::{GoRegexError, syntax};
 use super::escape::{class_char, escape};
 use super::frame::{Flags, Frame, Node};
 
-/// Highest repetition count, alone and multiplied over nested repetitions, as in Go.
+/// The highest repetition count. As in Go, it also limits the product of the counts of nested repetitions.
 const REPEAT_MAX: u32 = 1000;
 /// The deepest nesting of groups and repetitions. Compilation recurses over the HIR, so this bounds the call depth.
 const NEST_MAX: usize = 200;
@@ -18,7 +18,7 @@ const NEST_MAX: usize = 200;
 /// A parsed expression.
 pub(super) struct Parsed<P> {
     pub(super) piece: P,
-    /// By group index; index 0 is the whole match and has no name.
+    /// The names of the groups, by group index. Index 0 is the whole match, which has no name.
     pub(super) group_names: Vec<Option<String>>,
 }
 
@@ -391,7 +391,7 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
         Ok((self.finish_item(class, negate), after))
     }
 
-    /// Applies case folding, then negation, as Go does per item of a class.
+    /// Applies case folding and then negation to one item of a class, in the same order as Go.
     fn finish_item(&self, mut class: ClassUnicode, negate: bool) -> ClassUnicode {
         if self.flags.fold_case {
             class.case_fold_simple();
@@ -461,8 +461,8 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
     }
 }
 
-/// `{n}`, `{n,}`, `{n,m}`; anything else makes the brace a literal, as in Go. Counts too big for
-/// Go's parser come back above [`REPEAT_MAX`].
+/// Parses the repetition counts `{n}`, `{n,}` or `{n,m}`. Returns `None` for anything else, in which case the brace is
+/// a literal, as in Go. A count that is too large for Go's parser is returned as a number above [`REPEAT_MAX`].
 fn counts(text: &str) -> Option<(u32, Option<u32>, &str)> {
     let (min, rest) = count(text.strip_prefix('{')?)?;
     if let Some(rest) = rest.strip_prefix('}') {

@@ -21,7 +21,7 @@ impl Search {
 
     /// Compiles `pattern`, and also returns its syntax tree.
     pub fn with_syntax(pattern: &str) -> Result<(Search, Hir), GoRegexError> {
-        // Checked alone first, so that the error shows what was written.
+        // The pattern is first parsed without the wrapper, so that an error quotes only what the user wrote.
         parse_hir(pattern)?;
         let parsed = parse_hir(&format!("(?-s:{pattern})"))?;
         let search = Search {

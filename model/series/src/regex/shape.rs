@@ -1,4 +1,4 @@
-//! What an expression accepts, in the form that is matched fastest.
+//! The forms in which an expression can be matched, and the choice of the fastest one.
 
 use regex_automata::meta;
 use regex_syntax::hir::{ClassUnicode, Hir, HirKind};
@@ -7,9 +7,10 @@ use super::alternatives::Alternatives;
 use super::list::{ANY, CLASS, List};
 use super::texts::Texts;
 
-/// The most texts that classes may be expanded to. For example, `[ab]c` expands to `ac` and `bc`.
+/// The maximum number of texts into which an expression's classes are expanded. For example, `[ab]c` expands to `ac`
+/// and `bc`.
 const WRITTEN_OUT_MAX: usize = 4096;
-/// The most characters that a class may have to be expanded.
+/// The maximum number of characters in a class that is expanded.
 const WRITTEN_OUT_CLASS_MAX: usize = 64;
 
 /// What an expression, anchored at both ends, accepts.

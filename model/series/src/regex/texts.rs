@@ -1,4 +1,4 @@
-//! Many texts in one piece of memory.
+//! A list of texts that are stored in a single allocation.
 
 use std::fmt;
 
@@ -25,12 +25,12 @@ impl Texts {
         all
     }
 
-    /// How many there are.
+    /// Returns the number of texts.
     pub fn len(&self) -> usize {
         self.ends.len()
     }
 
-    /// Whether there is none.
+    /// Whether the list is empty.
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }

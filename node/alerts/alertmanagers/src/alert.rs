@@ -7,7 +7,7 @@ use quorate_alerting::Annotations;
 use quorate_series::Labels;
 use serde::{Serialize, Serializer};
 
-/// For how long a resolved alert is repeated, as in Prometheus.
+/// How long a resolved alert keeps being resent, as in Prometheus.
 pub(crate) const RESOLVED_RETENTION_MS: i64 = 15 * 60_000;
 
 /// A `postableAlert` of the API v2.
@@ -19,7 +19,8 @@ pub(crate) struct Alert {
     pub annotations: Annotations,
     #[serde(rename = "startsAt", serialize_with = "as_time")]
     pub starts_ms: i64,
-    /// When the alert was resolved, or until when it fires unless it is sent again.
+    /// The time at which the alert was resolved. For a firing alert, the time at which it expires unless it is sent
+    /// again.
     #[serde(rename = "endsAt", serialize_with = "as_time")]
     pub ends_ms: i64,
     #[serde(rename = "generatorURL", serialize_with = "as_shared")]
@@ -29,7 +30,8 @@ pub(crate) struct Alert {
 }
 
 impl Alert {
-    /// Whether it is too late to send the alert. A firing alert that arrived after its end would count as resolved.
+    /// Whether it is too late to send the alert. If a firing alert arrived after its end time, Alertmanager would treat
+    /// it as resolved.
     pub(crate) fn has_expired(&self, now_ms: i64) -> bool {
         let grace_ms = if self.is_resolved {
             2 * RESOLVED_RETENTION_MS

@@ -1,4 +1,4 @@
-//! The evaluations of a tenant that wait for its task.
+//! The inbox, in which the evaluations of a tenant's rules wait until the tenant's task handles them.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -41,8 +41,8 @@ impl Inbox {
         }
     }
 
-    /// Returns the evaluations, in order for each rule. Deleted rules come first, so a rule that has moved resolves its
-    /// alerts before it fires them again.
+    /// Returns the evaluations, with those of each rule in order. Deleted rules come first. So if a rule has moved, its
+    /// alerts are resolved under the old identifier before they fire under the new one.
     pub(crate) fn into_evaluations(self) -> impl Iterator<Item = RuleAlerts> {
         let mut rules: Vec<_> = self.by_rule.into_values().collect();
         rules.order_by_key(|waiting| !waiting.back().is_some_and(|last| last.is_deleted));

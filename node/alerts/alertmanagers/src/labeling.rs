@@ -37,8 +37,8 @@ impl AlertLabeling for Settings {
     }
 }
 
-/// Adds the external labels that an alert lacks, and then relabels it. Returns `None` if the alert is dropped, or has
-/// no label left, which Alertmanager refuses.
+/// Adds the external labels that an alert lacks, and then relabels it. Returns `None` if relabelling drops the alert or
+/// removes all its labels, because Alertmanager refuses an alert without labels.
 pub(crate) fn relabel(labels: &Labels, external: &Labels, relabelling: &Relabelling) -> Option<Labels> {
     if external.is_empty() && relabelling.is_empty() {
         return Some(labels.clone());

@@ -1,9 +1,9 @@
 //! Sends the alerts of rules to users' own Alertmanagers, as Prometheus does.
 //!
 //! Every node discovers the Alertmanagers of every tenant, but only the node that evaluates rules sends alerts. An
-//! evaluation waits in its tenant's inbox (`tenant.rs`). `rules.rs` says which of its alerts are due. These are
-//! relabelled and put into the queue of each Alertmanager (`queue.rs`), which has a task of its own (`sender.rs`).
-//! Nothing here is replicated: a new leader sends all firing alerts at their next tick.
+//! evaluation waits in its tenant's inbox (`tenant.rs`). `rules.rs` decides which of its alerts are due. These are
+//! relabelled and put into the queue of each Alertmanager (`queue.rs`), and a task for each queue sends them
+//! (`sender.rs`). Nothing here is replicated: a new leader sends all firing alerts at their next tick.
 
 mod alert;
 mod inbox;
@@ -62,7 +62,8 @@ impl Alertmanagers {
             discovery,
             discovery_failures: Counter::default(),
             discovery_health,
-            // In a single tick, all alerts may resolve while the same number of new ones begin.
+            // The limit is doubled because in a single tick, all alerts may resolve while the same number of new alerts
+            // begin.
             max_waiting: max_alerts.saturating_mul(2),
         };
         Alertmanagers {
@@ -85,7 +86,8 @@ impl Alertmanagers {
         }
     }
 
-    /// The Alertmanagers that this node has found for a tenant, and what has gone wrong on this node.
+    /// Returns the Alertmanagers that this node has discovered for a tenant, and the errors that this node has had with
+    /// them.
     pub fn list(&self, tenant: &str) -> AlertmanagerList {
         let now_ms = self.shared.clock.now_ms();
         let tenants = self.tenants.read();

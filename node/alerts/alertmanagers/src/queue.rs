@@ -10,13 +10,14 @@ use crate::alert::Alert;
 
 /// Prometheus's `--alertmanager.notification-batch-size`.
 pub(crate) const MAX_BATCH_ALERTS: usize = 256;
-/// A batch ends with the alert that brings it to this size. Proxies often refuse bodies over 1 MiB.
+/// The size at which a batch gets no more alerts. It stays well below 1 MiB, because proxies often refuse larger
+/// bodies.
 const BATCH_BYTES: usize = 512 << 10;
-/// The most bytes in a queue. The texts of its alerts are shared with the rules and with other queues.
+/// The maximum size of the alerts in a queue. Much of that memory is shared with the rules and with other queues.
 pub(crate) const MAX_BYTES: usize = 512 << 20;
 
-/// A queue of alerts, the oldest first. A newer state of an alert replaces the older one, so that an Alertmanager that
-/// is down costs no more memory as time goes by, and gets only what is still true.
+/// A queue of alerts, the oldest first. A newer state of an alert replaces the older one. So the queue of an
+/// Alertmanager that is down doesn't keep growing, and the Alertmanager later gets only current states.
 pub(crate) struct Queue {
     order: VecDeque<Labels>,
     alerts: HashMap<Labels, Arc<Alert>>,
@@ -90,9 +91,9 @@ impl Queue {
         }
     }
 
-    /// Queues a failed batch again, behind all other alerts in case the batch itself caused the failure. Skips an alert
-    /// whose newer state is queued, and the whole batch if the queue was cleared meanwhile. Returns how many alerts
-    /// were dropped to make room.
+    /// Queues a failed batch again. It goes behind all other alerts, in case the batch itself caused the failure. An
+    /// alert is skipped if a newer state of it is queued, and the whole batch is skipped if the queue was cleared
+    /// meanwhile. Returns how many alerts were dropped to make room.
     pub(crate) fn put_back(&mut self, batch: Batch) -> u64 {
         let mut dropped = 0;
         for alert in batch.alerts {

@@ -14,13 +14,15 @@ use crate::alert::{Alert, RESOLVED_RETENTION_MS, text_bytes};
 
 /// Prometheus's `--rules.alert.resend-delay`.
 const RESEND_MS: i64 = 60_000;
-/// A firing alert ends this many intervals after its tick, so that some evaluations or requests may fail.
+/// The number of intervals after its tick at which a firing alert expires. This lets some evaluations or requests fail
+/// without the alert resolving.
 const VALID_INTERVALS: i64 = 4;
-/// A tick counts as late if the next one has been due for this long.
+/// A tick counts as late if the following tick has already been due for this long.
 const LATE_MS: i64 = 2_000;
 /// The longest time for which resolved alerts are held back while a leader catches up.
 const MAX_HOLD_MS: i64 = 60_000;
-/// The most bytes of a tenant's resolved alerts that are kept for repeating. Further ones are sent once.
+/// The maximum size of a tenant's resolved alerts that are kept for resending. Any further resolved alerts are sent
+/// only once.
 pub(crate) const MAX_RESOLVED_BYTES: usize = 64 << 20;
 
 /// The firing and resolved alerts of a tenant, by rule.
@@ -55,8 +57,8 @@ impl Rules {
         let mut rule = self.rules.remove(&evaluation.rule).unwrap_or_default();
         self.resolved_bytes -= rule.resolved_bytes;
         rule.update(evaluation, now_ms);
-        // A late tick may resolve an alert that fires again in a later one. Alertmanager must not see that as the end
-        // of the alert, so resolved alerts are held back.
+        // A late tick may resolve an alert that fires again at a later tick. Alertmanager must not see that as the end
+        // of the alert, so resolved alerts are held back while the leader catches up.
         let is_catching_up = rule
             .late_since_ms
             .is_some_and(|since_ms| now_ms - since_ms < MAX_HOLD_MS);
@@ -93,8 +95,8 @@ impl Rules {
     }
 }
 
-/// Sorts resolved alerts before firing ones. Relabelling may give two alerts the same labels. The later one then wins,
-/// and that should be the one that fires.
+/// Sorts resolved alerts before firing ones. If relabelling gives two alerts the same labels, the later alert wins, and
+/// that should be the firing one.
 fn resolved_first(mut alerts: Vec<Alert>) -> Vec<Alert> {
     alerts.order_by_key(|alert| !alert.is_resolved);
     alerts
@@ -148,7 +150,7 @@ impl Rule {
         }
         for (labels, mut tracked) in before {
             if tracked.resolved_ms.is_none() {
-                // Alertmanager refuses an end before the start.
+                // The end is never earlier than the start, because Alertmanager would refuse that.
                 tracked.resolved_ms = Some(tick_ms.max(tracked.fired_ms));
                 tracked.sent_ms = None;
             }

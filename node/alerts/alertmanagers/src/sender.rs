@@ -31,7 +31,7 @@ pub(crate) struct Sender {
     has_alerts: Notify,
 }
 
-/// Numbers of alerts.
+/// The counts of the alerts that a sender has handled.
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct Counts {
     pub queued: u64,
@@ -159,14 +159,14 @@ impl Sender {
         })?;
         let status = response.status;
         if !status.is_success() {
-            // The body isn't shown, because a user who sees the error may have no access to that server.
+            // The error doesn't include the body, because a user who sees the error may have no access to that server.
             return Err(PostError {
                 why: format!("server returned HTTP status {status}"),
                 is_retryable: status.is_server_error() || matches!(status.as_u16(), 408 | 429),
             });
         }
-        // A redirect by 301 or 302, as from http to https, turns the request into a GET, which succeeds but stores
-        // nothing.
+        // A 301 or 302 redirect, such as from http to https, turns the request into a GET. That succeeds with a list of
+        // alerts but stores nothing, so it is reported as an error.
         if response.body.starts_with(b"[") {
             return Err(PostError {
                 why: REDIRECTED.into(),

@@ -22,7 +22,8 @@ use crate::labeling::{Settings, relabel};
 use crate::rules::Rules;
 use crate::sender::Sender;
 
-/// Work on more alerts than this takes milliseconds, so it must not block the runtime's other tasks.
+/// The number of alerts above which processing them takes milliseconds, and so must not block the runtime's other
+/// tasks.
 const MANY_ALERTS: usize = 200;
 
 /// The handle of a tenant's task. Dropping it ends the task.
@@ -174,7 +175,7 @@ impl Task {
         if self.sets.is_empty() {
             self.rules = Rules::default();
         }
-        // All alerts are sent again, because with other labels they are new alerts for Alertmanager.
+        // All alerts are sent again, because their changed labels make them new alerts for Alertmanager.
         self.send(self.rules.sent(self.shared.clock.now_ms()));
         self.show();
     }
@@ -192,8 +193,8 @@ impl Task {
                 (sender, AbortOnDropHandle::new(task))
             });
         }
-        // A newly discovered Alertmanager gets the alerts at once, instead of at their next resend. After a start,
-        // rules may have been evaluated before discovery has found it.
+        // A newly discovered Alertmanager gets the alerts at once, instead of at their next resend. This matters after
+        // a start, when rules may be evaluated before discovery has found any Alertmanager.
         if !new.is_empty() {
             let alerts = labelled(&self.settings, self.rules.sent(self.shared.clock.now_ms()));
             set.send(&alerts, &new);

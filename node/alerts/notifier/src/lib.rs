@@ -1,4 +1,4 @@
-//! Delivers notifications to receivers, one attempt at a time. When to try, and how often, is decided by the caller.
+//! Delivers notifications to receivers, one attempt at a time. The caller decides when and how often to retry.
 
 mod mail;
 mod transport;
@@ -17,10 +17,11 @@ use crate::transport::{NodeTransport, block_in_place};
 
 /// A notification with more alerts than this is rendered in `block_in_place`, so that it blocks no other task.
 const MAX_INLINE_ALERTS: usize = 100;
-/// The extra time that a request gets beyond its timeout. It lets the request return its own timeout error, which names
-/// the server, or the status that it has already received.
+/// The extra time that an attempt waits for a request after the request's own timeout. This lets the request return its
+/// own timeout error, which names the server, or the status that it has already received.
 const GRACE: Duration = Duration::from_millis(100);
-/// The longest timeout. A longer one is as good as none, and might overflow the clock.
+/// The longest timeout. Longer timeouts are capped, because they make no practical difference and could overflow an
+/// `Instant`.
 const MAX_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);
 
 /// One attempt to deliver a notification.

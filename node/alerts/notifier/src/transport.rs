@@ -1,4 +1,4 @@
-//! The network and the files of a node, as one attempt uses them.
+//! Gives one attempt access to the node's network and files.
 
 use std::io::Read as _;
 use std::path::Path;
@@ -13,19 +13,20 @@ use tokio::time::Instant;
 
 use crate::{NetworkNotifier, mail};
 
-/// Only this much of a response is read. A longer one is classified by its status.
+/// The maximum number of bytes that are read of a response's body. If the body is longer, the outcome is decided by the
+/// status alone.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 /// How long the body of a response is waited for once its status is known.
 const BODY_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the templates of an attempt may run together. Waiting for the network or a disk doesn't count.
+/// The total time for which the templates of an attempt may run. Waiting for the network or a disk doesn't count.
 const RENDER_TIME: Duration = Duration::from_secs(10);
 /// Once an attempt has rendered for this long, its remaining templates run in `block_in_place`, so that they block no
 /// other task.
 const MAX_INLINE_TIME: Duration = Duration::from_millis(20);
 /// The size limit for a file with a secret.
 const MAX_FILE_BYTES: u64 = 1 << 20;
-/// The size limits of the caches. A full cache is emptied, which drops what old configurations have left in it. A token
-/// that exceeds `MAX_TOKEN_BYTES` together with its key isn't cached.
+/// The size limits of the caches. A full cache is emptied, which also removes the entries of old configurations. A
+/// token isn't cached if it and its key together exceed `MAX_TOKEN_BYTES`.
 const MAX_CLIENTS: usize = 256;
 const MAX_TOKENS: usize = 1_024;
 const MAX_TOKEN_BYTES: usize = 8 << 10;
@@ -34,7 +35,7 @@ pub(crate) struct NodeTransport<'a> {
     notifier: &'a NetworkNotifier,
     /// When the attempt ends.
     deadline: Instant,
-    /// After this time no more templates run, so that a plain text can still be sent.
+    /// The time after which no more templates are run. It leaves enough time to send a plain text instead.
     render_until: Mutex<std::time::Instant>,
 }
 
@@ -58,7 +59,7 @@ impl<'a> NodeTransport<'a> {
         })
     }
 
-    /// Returns the time until the deadline, in whole milliseconds because errors show it.
+    /// Returns the time until the deadline. It is rounded to whole milliseconds, because it appears in error messages.
     fn time_left(&self) -> Duration {
         let left = self.deadline.saturating_duration_since(Instant::now());
         Duration::new(left.as_secs(), left.subsec_millis() * 1_000_000)

@@ -63,7 +63,7 @@ async fn exchange(keys: &str, alerts: usize, timeout: Duration, answer: &str) ->
     let attempt = tokio::spawn(attempt(keys, alerts, timeout));
     let mut connection = BufReader::new(listener.accept().await.unwrap().0);
     let (head, body) = read_request(&mut connection).await;
-    // The client hangs up on a long answer.
+    // The write may fail, because the client hangs up on a long response.
     let _ = connection.write_all(answer.as_bytes()).await;
     Exchange {
         verdict: attempt.await.unwrap(),

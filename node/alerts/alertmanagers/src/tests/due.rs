@@ -1,4 +1,4 @@
-//! When alerts are sent, and with which end.
+//! Tests when alerts are sent, and with which end times.
 
 use super::*;
 use crate::rules::{MAX_RESOLVED_BYTES, Rules};
@@ -49,7 +49,7 @@ fn a_resolved_alert_is_not_repeated_once_its_labels_are_pending_again() {
     assert!(ends(&mut rules, &evaluation(180_000, []), 180).is_empty());
     assert!(rules.sent(180_000).is_empty());
 
-    // An end that was held back while the leader caught up is sent once.
+    // A resolved alert that was held back while the leader caught up is sent once.
     ends(&mut rules, &evaluation(300_000, [firing("a", 300_000)]), 300);
     assert!(ends(&mut rules, &evaluation(315_000, []), 345).is_empty());
     assert_eq!(ends(&mut rules, &evaluation(345_000, [pending()]), 345), [315]);

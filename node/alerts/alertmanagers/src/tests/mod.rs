@@ -1,4 +1,4 @@
-//! `node/tests/scraping/alertmanagers.rs` compares a whole node with Prometheus.
+//! Unit tests of this crate. In addition, `node/tests/scraping/alertmanagers.rs` compares a whole node with Prometheus.
 
 mod due;
 mod real;

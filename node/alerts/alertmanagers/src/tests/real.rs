@@ -1,4 +1,4 @@
-//! Tests that send alerts through the trait to Debian's Alertmanager.
+//! Tests that send alerts through `ExternalAlerting` to the real Alertmanager from Debian's package.
 
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
@@ -23,7 +23,7 @@ struct Alertmanager {
 }
 
 impl Alertmanager {
-    /// Starts an Alertmanager whose paths begin with `/am`. It doesn't respond immediately.
+    /// Starts an Alertmanager whose paths begin with `/am`. Doesn't wait until it responds.
     fn start(address: &str) -> Alertmanager {
         let folder = tempfile::tempdir().unwrap();
         let config = "route: {receiver: none, group_wait: 1h}\nreceivers: [{name: none}]";
@@ -63,7 +63,7 @@ impl Alertmanager {
             .ok()
     }
 
-    /// Waits until exactly these labels fire, and returns their alerts.
+    /// Waits until the firing alerts have exactly these label sets, and returns those alerts.
     fn await_firing(&self, labels: &[Value]) -> Vec<Value> {
         wait_for(|| {
             let mut alerts: Vec<Value> = serde_json::from_str(&self.get("/api/v2/alerts")?).ok()?;
@@ -252,7 +252,8 @@ async fn failures_and_drops_are_shown_and_what_waited_arrives() {
     alertmanager.await_firing(&["0", "1"].map(|instance| json!({"alertname": "Down", "instance": instance})));
     wait_for(|| all.list("a").problems.is_empty().then_some(()));
 
-    // The next leadership starts from scratch, and its three alerts are one too many for the queue.
+    // After a change of leadership, the state starts from scratch. The three alerts that follow are one more than the
+    // queue can hold.
     all.lead_ended();
     all.evaluated(alerts(3));
     await_problem("its queue was full");

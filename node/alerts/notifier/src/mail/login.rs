@@ -16,8 +16,8 @@ pub(super) enum Mechanism {
 }
 
 impl Mechanism {
-    /// Chooses the first of the server's mechanisms for which there are credentials. A password is used only on a
-    /// connection that `is_private`.
+    /// Chooses the first of the server's mechanisms for which there are credentials. A password is sent only if
+    /// `is_private` says that the connection is private.
     pub(super) fn choose(offered: &str, login: &MailLogin, is_private: bool) -> Result<Mechanism, MailError> {
         let usable = offered.split_whitespace().filter_map(|name| match name {
             "PLAIN" if !login.password.is_empty() => Some(Mechanism::Plain),
@@ -53,7 +53,8 @@ impl Mechanism {
                 let credentials = encode(&format!("{identity}\0{username}\0{password}"));
                 format!("AUTH PLAIN {credentials}")
             }
-            // Servers word their two prompts differently, but all send them in this order.
+            // Servers word the prompts for the user name and the password differently, but all send them in this order.
+            // So the prompts' texts are ignored.
             Mechanism::Login => {
                 session.command("AUTH LOGIN").await?.require(3, step)?;
                 session.command(&encode(username)).await?.require(3, step)?;
@@ -67,7 +68,8 @@ impl Mechanism {
             }
         };
         let mut reply = session.command(&last).await?;
-        // Some servers echo a command that they refuse.
+        // Some servers echo a command that they refuse, so the credentials that were sent have to be removed from the
+        // error.
         let sent = last.rsplit(' ').next().unwrap_or(&last);
         for line in &mut reply.lines {
             *line = line.replace(sent, "<secret>");
@@ -76,7 +78,7 @@ impl Mechanism {
     }
 }
 
-/// HMAC as in RFC 2104. The library for cryptography offers none with MD5.
+/// Computes HMAC-MD5 as in RFC 2104. The crypto library has no HMAC with MD5.
 fn hmac_md5(key: &[u8], message: &[u8]) -> md5::Digest {
     const BLOCK_BYTES: usize = 64;
     let mut key = if key.len() > BLOCK_BYTES {

@@ -1,4 +1,4 @@
-//! Writes a mail as the bytes that a server takes: all are ASCII, except in addresses, and lines end in CRLF.
+//! Encodes a mail for sending by SMTP. All bytes are ASCII except in addresses, and lines end in CRLF.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -8,9 +8,9 @@ use quorate_alerting::notify::{Mail, Mailbox};
 
 /// RFC 5322 recommends lines of at most this length.
 const LINE_CHARS: usize = 78;
-/// A line may have 998 bytes, and the name of a header needs some of them.
+/// The maximum length of a word in a header. A line may have 998 bytes, and the header's name needs some of them.
 const MAX_WORD_BYTES: usize = 900;
-/// The bytes of text in one encoded word. They make a word of 64 characters, and RFC 2047 allows 75.
+/// The number of bytes of text in one encoded word. The word then has 64 characters, and RFC 2047 allows 75.
 const ENCODED_WORD_BYTES: usize = 39;
 
 pub(super) fn write(mail: &Mail) -> Vec<u8> {
@@ -19,7 +19,7 @@ pub(super) fn write(mail: &Mail) -> Vec<u8> {
         head.push_str(&header(name, value));
     }
     head.push_str("MIME-Version: 1.0\r\n");
-    // Mail programs show the last part that they understand.
+    // Mail programs show the last alternative that they understand, so the HTML comes after the plain text.
     let mut body = MultiPart::alternative().build();
     if !mail.text.is_empty() || mail.html.is_empty() {
         body = body.singlepart(part(ContentType::TEXT_PLAIN, &mail.text));
@@ -38,7 +38,7 @@ fn part(kind: ContentType, text: &str) -> SinglePart {
 }
 
 fn header(name: &str, value: &str) -> String {
-    // A line break would begin another header.
+    // Replace line breaks, because one would begin another header.
     let value = value.replace("\r\n", " ").replace(['\r', '\n'], " ");
     let value = value.trim();
     let has_addresses = matches!(name, "From" | "To" | "Cc" | "Reply-To" | "Sender");

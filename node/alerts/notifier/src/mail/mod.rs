@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use self::login::Mechanism;
 use self::session::{Extensions, Session, SessionError};
 
-/// How long to wait for the response to QUIT. The mail is delivered or refused by then, so waiting is only a courtesy.
+/// How long to wait for the response to QUIT. It is short because the outcome of the mail is already known by then.
 const QUIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Why a mail wasn't delivered.
@@ -55,9 +55,9 @@ struct Delivery<'a> {
     progress: Progress,
 }
 
-/// Sends one mail. Relative paths in its `tls_config` begin at `folder`.
+/// Sends one mail. Relative paths in its `tls_config` are resolved against `folder`.
 ///
-/// As in Alertmanager, every failure is retried, because servers answer 5xx to many temporary problems.
+/// As in Alertmanager, every failure is retried, because servers respond with 5xx to many temporary problems.
 pub(crate) async fn send(mail: Mail, folder: &Path, timeout: Duration) -> Verdict {
     let (mail, mut tls) = (&mail, mail.tls_config.clone());
     for file in [&mut tls.ca_file, &mut tls.cert_file, &mut tls.key_file] {
@@ -110,7 +110,8 @@ impl Delivery<'_> {
                 Err(MailError::PasswordInClear)
             );
             if !(needs_tls && extensions.has("STARTTLS")) {
-                // Without TLS, Alertmanager refuses PLAIN but allows LOGIN. Relays that offer only LOGIN rely on that.
+                // Without TLS, Alertmanager refuses PLAIN but allows LOGIN. The same is done here, because relays that
+                // offer only LOGIN rely on it.
                 let prefers_login = matches!(self.mechanism(&extensions, true), Ok(Some(Mechanism::Login)));
                 let may_send_password = is_local || (needs_tls && prefers_login);
                 return self.finish(session, &extensions, may_send_password).await;

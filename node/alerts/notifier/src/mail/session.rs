@@ -6,7 +6,8 @@ use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
 };
 
-/// The standard allows 512 bytes for a line of a reply, and servers list about twenty extensions.
+/// The maximum size of a reply. This is ample: the standard allows 512 bytes for each line, and the longest replies
+/// list about twenty extensions.
 const MAX_REPLY_BYTES: u64 = 64 << 10;
 /// An error shows at most this much of a reply.
 const MAX_SHOWN_CHARS: usize = 300;
@@ -77,19 +78,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Session<S> {
         Session(BufReader::new(stream))
     }
 
-    /// Returns the connection. Bytes that the server has already sent are dropped, so that nothing from before STARTTLS
-    /// counts as encrypted.
+    /// Returns the underlying connection. Bytes that are still buffered are dropped, so that nothing that the server
+    /// sent before STARTTLS is taken for encrypted data.
     pub(super) fn into_stream(self) -> S {
         self.0.into_inner()
     }
 
-    /// Waits for the greeting, and says hello.
+    /// Waits for the server's greeting, and sends EHLO or HELO.
     pub(super) async fn open(&mut self, name: &str) -> Result<Extensions, SessionError> {
         self.reply().await?.require(2, "the connection")?;
         self.hello(name).await
     }
 
-    /// Says EHLO, or HELO to a server that doesn't know it.
+    /// Sends EHLO, and falls back to HELO if the server doesn't know EHLO.
     pub(super) async fn hello(&mut self, name: &str) -> Result<Extensions, SessionError> {
         let reply = self.command(&format!("EHLO {name}")).await?;
         if reply.code / 100 == 5 {

@@ -17,11 +17,12 @@ use super::groups::{self, EXTERNAL_URL, Group};
 use super::mocks::{Mocks, Process, TIMEOUT, is_installed, say};
 
 const PROGRAM: &str = "prometheus-alertmanager";
-/// Templates for the sender's name and the link to its page, which differ on purpose. Both senders get the same ones
-/// here, so that the texts around them are compared.
+/// Templates that override the sender's name and the link to its page. Quorate's defaults for these differ from
+/// Alertmanager's on purpose. Here both senders get the same ones, so that the surrounding texts can be compared.
 const NAMES: &str = r#"{{ define "__alertmanager" }}Sender{{ end }}
 {{ define "__alertmanagerURL" }}{{ .ExternalURL }}/page?receiver={{ .Receiver | urlquery }}{{ end }}"#;
-/// Alertmanager opens a connection for each notification, so it gets a limited number of groups at once.
+/// The number of groups that are sent at once. It is limited because Alertmanager opens a connection for each
+/// notification.
 const GROUPS_AT_ONCE: usize = 50;
 
 /// Requests by the mock's `way` and the group's name, in the order of their arrival.
@@ -86,7 +87,8 @@ async fn start_alertmanager(mocks: &Mocks, config: &str) -> (Process, String) {
         .arg(format!("--web.listen-address={address}"))
         .arg(format!("--web.external-url={EXTERNAL_URL}"))
         .env("AWS_EC2_METADATA_DISABLED", "true")
-        // Alertmanager copies all templates for each text, and would spend most of its time on garbage collection.
+        // Collect garbage less often. Alertmanager copies all templates for each text, and would otherwise spend most
+        // of its time on garbage collection.
         .env("GOGC", "400")
         .env_remove("AWS_CA_BUNDLE")
         .current_dir(folder)
@@ -133,7 +135,8 @@ impl Senders {
             for group in &mut *batch {
                 match reason {
                     Reason::First => group.begin(now_ms()),
-                    // The end is in the future, so that Alertmanager has all alerts of the group by then.
+                    // The end time is in the future, so that Alertmanager has received all alerts of the group before
+                    // they resolve.
                     _ => group.end(now_ms() + 1_000),
                 }
                 self.post(group).await;
@@ -167,7 +170,8 @@ impl Senders {
         }
         for (key, ours) in sort(self.mocks.taken().await, groups) {
             let mut theirs = theirs.remove(&key).unwrap_or_default();
-            // On a busy machine Alertmanager gives up after 10 s, and sends the same again.
+            // Drop duplicate requests. On a busy machine, Alertmanager times out after 10 s and sends the same request
+            // again.
             let mut seen = BTreeSet::new();
             theirs.retain(|request| seen.insert(request.to_string()));
             assert_eq!(ours.len(), theirs.len(), "the number of requests of {key:?}");
@@ -178,7 +182,7 @@ impl Senders {
         assert!(theirs.is_empty(), "only Alertmanager sent {:?}", theirs.keys());
     }
 
-    /// Returns how many requests Alertmanager has counted. It counts a request when that has ended.
+    /// Returns the number of requests that Alertmanager has finished, according to its metrics.
     async fn delivered_by_alertmanager(&self) -> usize {
         let url = format!("http://{}/metrics", self.address);
         let page = self
@@ -211,7 +215,7 @@ fn sort(requests: Vec<Json>, groups: &[Group]) -> Requests {
     let marks: BTreeMap<String, &String> = marks.collect();
     let mut sorted = Requests::new();
     for mut request in requests {
-        // Every mail has these headers, each with another value.
+        // These headers aren't compared, because their values differ in every mail.
         for name in ["Date", "Message-Id", "Content-Type"] {
             if let Some(value) = request.pointer_mut(&format!("/headers/{name}")) {
                 *value = Json::Null;
@@ -232,7 +236,7 @@ struct Tally {
     notifications: usize,
     requests: usize,
     equal: usize,
-    /// How many requests needed each of the known differences.
+    /// For each known difference, the number of requests in which it occurred.
     known: BTreeMap<&'static str, usize>,
     /// The count and the first example of every other difference, by where in the request it occurs.
     unknown: BTreeMap<String, (usize, String)>,

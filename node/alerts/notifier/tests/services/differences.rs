@@ -10,7 +10,7 @@ pub(crate) struct Pair {
 }
 
 pub(crate) struct Difference {
-    /// The prefixes of each `way` of the mocks that the difference applies to.
+    /// The mocks to which the difference applies, given as prefixes of their `way`.
     pub(crate) ways: &'static [&'static str],
     pub(crate) what: &'static str,
     /// Removes this difference, and no other, from a pair.
@@ -111,7 +111,7 @@ pub(crate) const DIFFERENCES: &[Difference] = &[
         remove: |pair| {
             pair.theirs["body"] = std::mem::replace(&mut pair.theirs["query"], json!({}));
             pair.theirs["content_type"] = "application/x-www-form-urlencoded".into();
-            // Only 0.34 has this key.
+            // Alertmanager 0.34 sends this key, but 0.25 doesn't.
             pair.theirs["body"]["device"] = "".into();
         },
     },
@@ -130,8 +130,8 @@ pub(crate) const DIFFERENCES: &[Difference] = &[
 ];
 
 impl Pair {
-    /// Treats the two texts at the JSON pointer `pointer` as equal if Alertmanager's has reached `limit`, and ours is
-    /// within `limit` and marked as shortened.
+    /// Treats the two texts at the JSON pointer `pointer` as equal if both were truncated. That is, Alertmanager's text
+    /// has reached `limit`, and ours is within `limit` and is marked as shortened.
     fn shortened(&mut self, pointer: &str, size: fn(&str) -> usize, limit: usize) {
         let Some(ours) = self.ours.pointer(pointer).and_then(Json::as_str) else {
             return;
@@ -159,7 +159,7 @@ fn cut(text: &str, max_chars: usize) -> String {
     text.chars().take(max_chars - 1).chain(['…']).collect()
 }
 
-/// A number or a list of alerts, as 0.25 writes it into PagerDuty's details.
+/// Formats a number or a list of alerts as Alertmanager 0.25 does in PagerDuty's details.
 fn as_text(value: &Json) -> String {
     let pairs = |pairs: &Json| -> String {
         let mut pairs: Vec<_> = pairs.as_object().unwrap().iter().collect();

@@ -73,14 +73,14 @@ impl Group {
             if random.random_bool(0.8) {
                 annotations.insert("summary".to_owned(), summary.clone());
             }
-            // Alertmanager crashes when it cuts a text for Webex that has too many bytes but few characters, so no
-            // length is near that limit.
+            // Alertmanager crashes when it truncates a text for Webex that has too many bytes but few characters. So no
+            // text gets a length near that limit.
             let chars = match random.random_range(0..20) {
                 0 if number == 0 => 22_000,
                 1 | 2 if number == 0 => 1_100,
                 _ => 0,
             };
-            // A text that is cut still has to name its group.
+            // A long text begins with the group's name, so that it still names its group after it is truncated.
             let mut description = if chars > 0 { name.clone() } else { text(random) };
             while description.len() < chars {
                 description = format!("{description} {}", text(random));
@@ -117,7 +117,7 @@ impl Group {
         }
     }
 
-    /// Forgets the alerts whose end was sent, and lets the others end.
+    /// Removes the alerts that were already sent as resolved, and gives the remaining alerts the end time `at_ms`.
     pub(crate) fn end(&mut self, at_ms: i64) {
         self.alerts.retain(|alert| alert.ends_at_ms == 0);
         for alert in &mut self.alerts {

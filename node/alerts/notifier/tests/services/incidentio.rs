@@ -1,4 +1,4 @@
-//! incident.io, as a mock.
+//! Tests of notifications to a mock of incident.io.
 
 use quorate_alerting::notify::Verdict;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Jira, as a mock that keeps issues.
+//! Tests of notifications to a mock of Jira, which stores issues.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Mail, as the server aiosmtpd gets it.
+//! Tests of mail, as the server aiosmtpd receives it.
 
 use std::sync::Arc;
 use std::time::Duration;

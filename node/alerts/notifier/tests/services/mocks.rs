@@ -16,7 +16,7 @@ use quorate_series::Labels;
 use serde_json::Value as Json;
 use tempfile::TempDir;
 
-/// Debian's own Python, which has its packages.
+/// Debian's own Python interpreter, which finds the Python packages that Debian has installed.
 const PYTHON: &str = "/usr/bin/python3";
 /// 2026-01-02 03:04:05 UTC.
 pub(crate) const NOW_MS: i64 = 1_767_323_045_000;
@@ -29,7 +29,7 @@ pub(crate) fn say(line: &str) {
     let _unprinted = writeln!(std::io::stdout().lock(), "{line}");
 }
 
-/// Whether a program runs. With `QUORATE_TEST_REQUIRE=1` it must.
+/// Whether a program can be run. With `QUORATE_TEST_REQUIRE=1`, a missing program fails the test.
 pub(crate) fn is_installed(package: &str, program: &str, arguments: &[&str]) -> bool {
     let output = Command::new(program).args(arguments).output();
     let runs = output.is_ok_and(|output| output.status.success());
@@ -123,8 +123,8 @@ impl Mocks {
         serde_json::from_slice(&answer.unwrap().body).unwrap()
     }
 
-    /// Makes one attempt with the only integration of a receiver with these keys. Returns the outcome and the requests
-    /// that arrived.
+    /// Configures a receiver with the keys in `receiver`, and makes one attempt with its only integration. Returns the
+    /// outcome and the requests that arrived.
     pub(crate) async fn send(&self, receiver: &str, notification: &Notification) -> (Outcome, Vec<Json>) {
         self.send_within(TIMEOUT, receiver, notification).await
     }

@@ -1,4 +1,4 @@
-//! SNS and STS, as mocks that check each signature with code of their own.
+//! Tests against mocks of SNS and STS, which verify each signature with their own, independent code.
 
 use quorate_alerting::notify::{Verdict, file_key};
 use serde_json::json;

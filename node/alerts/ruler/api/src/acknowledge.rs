@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::author::author;
 
 const MAX_FINGERPRINTS: usize = 10_000;
-/// The most matchers of a selection. Each is tried on every alert of the tenant.
+/// The maximum number of matchers in a selection. It is limited because each matcher is tried on every alert of the
+/// tenant.
 const MAX_MATCHERS: usize = 100;
 /// How many fingerprints the audit log names.
 const NAMED_FINGERPRINTS: usize = 10;
@@ -30,7 +31,8 @@ pub struct AlertSelection {
 }
 
 impl AlertSelection {
-    /// Reads hexadecimal fingerprints, and matchers in Alertmanager's syntax. At least one of either is needed.
+    /// Parses hexadecimal fingerprints, and matchers in Alertmanager's syntax. At least one fingerprint or matcher is
+    /// required.
     pub fn parse(fingerprints: &[String], filters: &[String]) -> Result<AlertSelection, ApiError> {
         if fingerprints.len() > MAX_FINGERPRINTS {
             return Err(bad(format!(
@@ -85,21 +87,21 @@ impl fmt::Display for AlertSelection {
     }
 }
 
-/// Acknowledges alerts, or takes that back.
+/// A change that acknowledges alerts, or removes their acknowledgement.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcknowledgeChange {
     /// The alerts to change.
     pub alerts: AlertSelection,
     /// Who makes the change.
     pub by: String,
-    /// The comment of the acknowledgement, which may be empty. `None` takes the acknowledgement back.
+    /// The comment of the acknowledgement, which may be empty. `None` removes the acknowledgement.
     pub comment: Option<String>,
-    /// Whether alerts that are acknowledged already stay as they are.
+    /// Whether to skip alerts that are already acknowledged.
     pub if_unacknowledged: bool,
 }
 
 impl AcknowledgeChange {
-    /// Creates a change in the name of the login. `name` is used only if no login is required.
+    /// Creates a change whose author is the logged-in user. `name` is used as the author only if no login is required.
     pub fn new(
         alerts: AlertSelection,
         grant: &Grant,

@@ -1,5 +1,5 @@
-//! Previews what a notification configuration would do with alerts. A node uses this for the configuration in force,
-//! and the command line for a file.
+//! Previews what a notification configuration would do with alerts. A node uses this to preview the current
+//! configuration, and the command line uses it to preview a file.
 
 use std::sync::Arc;
 
@@ -66,7 +66,8 @@ pub fn routes(
     Ok(routes.collect())
 }
 
-/// Renders a template for one notification of all the alerts, using the first route that handles the first alert.
+/// Renders a template as if all the alerts were sent in one notification. The notification uses the first route that
+/// matches the first alert.
 pub fn render(
     config: &NotifyConfig,
     request: &v1::RenderTemplateRequest,

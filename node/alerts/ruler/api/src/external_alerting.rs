@@ -12,11 +12,11 @@ pub trait AlertLabeling: Send + Sync {
     /// The labels that templates see as `$externalLabels`.
     fn external_labels(&self) -> &BTreeMap<String, String>;
 
-    /// The labels with which an alert of a rule is routed; `None` if it is dropped.
+    /// Returns the labels with which a rule's alert is routed, or `None` if relabelling drops the alert.
     fn apply(&self, labels: &Labels) -> Option<Labels>;
 }
 
-/// The alerts of one alerting rule after an evaluation that is committed.
+/// The alerts of one alerting rule after an evaluation has been committed.
 #[derive(Clone, Debug)]
 pub struct RuleAlerts {
     /// The tenant that owns the rule.
@@ -26,12 +26,12 @@ pub struct RuleAlerts {
     pub rule: Arc<str>,
     /// The time of the evaluation, Unix milliseconds. A new leader evaluates missed ticks, so it can lie in the past.
     pub tick_ms: i64,
-    /// How often the rule is evaluated, milliseconds.
+    /// The interval at which the rule is evaluated, in milliseconds.
     pub interval_ms: i64,
     /// The link to a chart of the rule's expression.
     pub generator_url: Arc<str>,
-    /// The rule's pending and firing alerts, without external labels. An alert that fired and is absent now is
-    /// resolved.
+    /// The rule's pending and firing alerts, without external labels. If an alert was firing before and isn't listed
+    /// here, it has resolved.
     pub alerts: Arc<[ActiveAlert]>,
     /// Whether the rule was deleted. A deleted rule has no alerts, and is not evaluated again.
     pub is_deleted: bool,
@@ -50,7 +50,7 @@ pub trait ExternalAlerting: Send + Sync {
     fn lead_ended(&self);
 }
 
-/// An implementation for which no tenant has such settings.
+/// An implementation for clusters in which no tenant has external labels, alert relabelling or its own Alertmanagers.
 pub struct NoExternalAlerting;
 
 impl ExternalAlerting for NoExternalAlerting {

@@ -15,9 +15,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::author::author;
 
-/// The longest period that is listed, and the longest override.
+/// The maximum length of a listed period, and of an override.
 pub const MAX_PERIOD_MS: i64 = 366 * DAY_MS;
-/// The year 9000. Later times can't be written as dates everywhere.
+/// The latest accepted time, which is in the year 9000. Not all date formats can represent much later times.
 const LATEST_MS: i64 = 221_845_392_000_000;
 
 /// The SHA-256 of the secret in a calendar's link.
@@ -27,7 +27,7 @@ fn bad(what: impl Into<String>) -> ApiError {
     ApiError::new(ErrorCode::BadData, what)
 }
 
-/// What decides who is on call for a tenant.
+/// The state from which a tenant's on-call shifts are computed.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct OnCallState {
     /// The text of the notification configuration, with its secrets.
@@ -42,7 +42,7 @@ pub struct OnCallState {
     pub url: String,
 }
 
-/// A change of who is on call, or of who can see it.
+/// A change of who is on call, or of the calendar links through which that can be seen.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum OnCallChange {
     /// Adds an override under this id. The leader sets its number and the time of its creation.
@@ -54,8 +54,8 @@ pub enum OnCallChange {
 }
 
 impl OnCallChange {
-    /// Returns the change that adds an override, with its id. The id is derived from the request, so that the request
-    /// can be retried.
+    /// Returns the change that adds an override, and the override's id. The id is derived from the request, so a retry
+    /// of the request adds no second override.
     pub fn add_override(
         request: &v1::AddOverrideRequest,
         grant: &Grant,
@@ -178,8 +178,8 @@ impl OnCallState {
     }
 }
 
-/// Returns warnings about the effects of a new configuration on current shifts, overrides and calendar links. `before`
-/// is the listing of the old configuration from `now_ms` on.
+/// Returns warnings about how a new configuration affects current shifts, overrides and calendar links. `before` lists
+/// these for the old configuration, from `now_ms` on.
 pub fn side_effects(before: &v1::GetOnCallResponse, new: &OnCall, now_ms: i64) -> Vec<String> {
     let none = Overrides::default();
     let hand_overs = before.schedules.iter().filter_map(|schedule| {

@@ -5,7 +5,7 @@ pub const KUBERNETES_PREFIX: &str = "kubernetes:";
 /// The prefix of the namespaces that are edited in the web UI.
 pub const WEB_UI_PREFIX: &str = "ui:";
 
-/// Whether pruning deletes a namespace.
+/// Whether applying rules with `prune` may delete this namespace.
 pub fn is_prunable(namespace: &str) -> bool {
     !namespace.starts_with(KUBERNETES_PREFIX) && !namespace.starts_with(WEB_UI_PREFIX)
 }

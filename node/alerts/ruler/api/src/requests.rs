@@ -1,4 +1,4 @@
-//! What can be asked about rules, alerts and notifications.
+//! The requests about rules, alerts and notifications, and their responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub enum RulerRequest {
         /// The group.
         group: RuleGroup,
     },
-    /// Gives a namespace these groups and no others.
+    /// Replaces all groups of a namespace.
     ReplaceRules {
         /// The namespace.
         namespace: String,
@@ -63,7 +63,7 @@ pub enum RulerRequest {
         /// The name of the receiver.
         receiver: String,
     },
-    /// Gives each of these namespaces its groups and no others. Either all namespaces are changed, or none.
+    /// Replaces all groups of each of these namespaces. Either all namespaces are changed, or none.
     ApplyRules {
         /// The groups of each namespace. A namespace without groups is deleted.
         namespaces: BTreeMap<String, Vec<RuleGroup>>,
@@ -72,7 +72,7 @@ pub enum RulerRequest {
     },
     /// Like `Rules`, but the response may leave out the alerts of the rules, which can be many.
     RuleGroups,
-    /// Acknowledges firing alerts, or takes that back.
+    /// Acknowledges firing alerts, or removes their acknowledgement.
     Acknowledge(AcknowledgeChange),
     /// Reads how many alerts fire. The response may be a few seconds old. This request is never sent to another node.
     Counts,
@@ -88,11 +88,11 @@ pub enum RulerRequest {
     PutSilenceIf(String, Silence, Precondition),
     /// Stores silences with their ids and times, if all preconditions hold.
     RestoreSilences(Vec<RestoredSilence>),
-    /// Wraps a change of rules, which then replaces and deletes only the stored groups in these languages. An unwrapped
-    /// change affects only PromQL groups. This request exists from format level 7 on.
+    /// Wraps a change of rules, and names the languages of the stored groups that it may replace or delete. A change
+    /// without this wrapper affects only PromQL groups. This request needs format level 7.
     InLanguages(Vec<Language>, Box<RulerRequest>),
-    /// Like `Acknowledge`, but the acknowledgement expires after this many milliseconds. This request and those below
-    /// exist from format level 7 on.
+    /// Like `Acknowledge`, but the acknowledgement expires after this many milliseconds. This request and all requests
+    /// below it need format level 7.
     AcknowledgeFor(AcknowledgeChange, i64),
     /// Reads the state that decides who is on call.
     OnCall,
@@ -102,7 +102,8 @@ pub enum RulerRequest {
     ChangeOnCall(OnCallChange),
     /// Reads the fragments of the notification configuration, with their secrets.
     Fragments,
-    /// Sets the texts of fragments, and deletes those whose text is `None`. A text that is refused changes nothing.
+    /// Sets the texts of fragments, and deletes the fragments whose text is `None`. If a text is refused, its fragment
+    /// stays unchanged.
     ChangeFragments(BTreeMap<String, Option<String>>),
 }
 
@@ -151,8 +152,8 @@ impl RulerRequest {
         }
     }
 
-    /// Returns `PutConfigIf`. Without a precondition it returns `PutConfig`, which leaders of earlier releases know
-    /// too.
+    /// Returns a `PutConfigIf` request. If the precondition is empty it returns `PutConfig` instead, which leaders of
+    /// earlier releases understand too.
     pub fn put_config(source: NotifySource, precondition: Precondition) -> RulerRequest {
         if precondition.is_empty() {
             return RulerRequest::PutConfig(source);
@@ -168,7 +169,7 @@ pub struct RuleChange {
     pub namespace: String,
     /// What is changed.
     pub edit: RuleEdit,
-    /// The precondition on the group, or for [`RuleEdit::Replace`] on the namespace.
+    /// The precondition. It applies to the group, or to the whole namespace in the case of [`RuleEdit::Replace`].
     pub precondition: Precondition,
 }
 
@@ -179,12 +180,13 @@ pub enum RuleEdit {
     Put(RuleGroup),
     /// Deletes the group with this name, if it exists.
     Delete(String),
-    /// Gives the namespace these groups and no others.
+    /// Replaces all groups of the namespace.
     Replace(Vec<RuleGroup>),
 }
 
 impl RuleChange {
-    /// Returns the request for this change alone. If possible, it is one that leaders of earlier releases know too.
+    /// Returns a request that makes only this change. If possible, it is a request that leaders of earlier releases
+    /// understand too.
     pub fn into_request(self) -> RulerRequest {
         let namespace = self.namespace.clone();
         match self.edit {
@@ -220,7 +222,8 @@ impl RuleChange {
         }
     }
 
-    /// Whether the change that these [words](RuleChange::words) describe has stored the given group.
+    /// Whether a change has stored the given group, judging by the change's [description](RuleChange::words) in
+    /// `words`.
     pub fn has_stored(words: &str, namespace: &str, name: &str) -> bool {
         words == RuleChange::words_of_put(namespace, name)
             || words.starts_with(&RuleChange::words_of_replace(namespace))
@@ -253,7 +256,7 @@ pub struct RestoredSilence {
     pub id: String,
     /// The content of the silence.
     pub silence: Silence,
-    /// The precondition on the silence that has this id now.
+    /// The precondition on the currently stored silence with this id.
     pub precondition: Precondition,
 }
 
@@ -279,7 +282,7 @@ pub enum RulerResponse {
     Silences(BTreeMap<String, Silence>),
     /// The response to `PutSilence`: the id.
     Silence(String),
-    /// The response to `Config`. With `None`, no notifications are sent.
+    /// The response to `Config`. `None` means that there is no configuration, so no notifications are sent.
     Config(Option<NotifySource>),
     /// The response to `Events`.
     Events(Vec<Event>),
@@ -301,11 +304,12 @@ pub enum RulerResponse {
     ConfigWithRevision(Option<NotifySource>, Option<u64>),
     /// The response to `OnCall`.
     OnCall(OnCallState),
-    /// The response to `Calendar`, with the person who owns the link. `None` if nobody does.
+    /// The response to `Calendar`: the person who owns the link, and the state. It is `None` if no link has this hash.
     Calendar(Option<(String, OnCallState)>),
-    /// The response to `Fragments`, with their problems. A change of the configuration can give fragments errors.
+    /// The response to `Fragments`: the fragments and their problems. A stored fragment can have errors if the
+    /// configuration has changed since it was stored.
     Fragments(Vec<Fragment>, BTreeMap<String, FragmentProblems>),
-    /// The response to `ChangeFragments`: the problems of the new texts. Those with errors are refused.
+    /// The response to `ChangeFragments`: the problems of the new texts. A text that has errors is refused.
     FragmentProblems(BTreeMap<String, FragmentProblems>),
 }
 
@@ -340,7 +344,7 @@ pub struct LoadedRule {
 pub struct DispatchedAlert {
     /// The alert.
     pub alert: Alert,
-    /// The receivers that the alert's routes name, each with the labels of the alert's group there.
+    /// The receivers to which the alert is routed, each with the labels of the alert's group for that receiver.
     pub receivers: Vec<(String, BTreeMap<String, String>)>,
     /// The ids of the silences that mute the alert.
     pub silenced_by: Vec<String>,
@@ -382,7 +386,7 @@ pub struct Tested {
 pub struct EvaluationSettings {
     /// The time between two ticks, in milliseconds.
     pub interval_ms: i64,
-    /// How far queries lie before their ticks, in milliseconds.
+    /// How long before a tick its queries are evaluated, in milliseconds.
     pub query_offset_ms: i64,
     /// What happens to the labels of the group's alerts before they are routed.
     pub labeling: Option<Arc<dyn AlertLabeling>>,

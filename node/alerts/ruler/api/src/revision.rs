@@ -1,7 +1,7 @@
 //! Revisions, and the preconditions that changes put on them (RFC 9110, section 13).
 //!
 //! The revision of a rule group, a namespace or a silence is a hash of its content. So revisions needn't be stored, and
-//! they are right even after a change by a leader whose release knows no revisions.
+//! they stay correct even if a leader of an earlier release, which has no revisions, makes a change.
 
 use quorate_alerting::notify::{Silence, TemplateFile, mask_secrets};
 use quorate_alerting::rules::RuleGroup;
@@ -33,7 +33,7 @@ impl Revisions {
 pub struct Precondition {
     /// The object must exist, with one of these revisions.
     pub if_match: Option<Revisions>,
-    /// The object must not exist with one of these revisions.
+    /// The object must either not exist, or have none of these revisions.
     pub if_none_match: Option<Revisions>,
 }
 
@@ -51,8 +51,8 @@ impl Precondition {
         *self == Precondition::default()
     }
 
-    /// Fails with [`ErrorCode::Conflict`] unless the precondition holds for `object`, which has the revision `stored`
-    /// if it exists.
+    /// Fails with [`ErrorCode::Conflict`] unless the precondition holds for `object`. `stored` is the object's
+    /// revision, or `None` if it doesn't exist.
     pub fn check(&self, object: impl std::fmt::Display, stored: Option<u64>) -> Result<(), ApiError> {
         let what = match (stored, &self.if_match, &self.if_none_match) {
             (None, Some(_), _) => "doesn't exist; it may have been deleted since it was read",
@@ -79,8 +79,8 @@ pub fn group_revision(group: &RuleGroup) -> u64 {
     hash(group)
 }
 
-/// Returns the revision of a namespace with these groups, in the order of their names. Returns `None` without groups,
-/// because the namespace then doesn't exist.
+/// Returns the revision of a namespace with these groups, which must be sorted by name. Returns `None` if there are no
+/// groups, because the namespace then doesn't exist.
 pub fn namespace_revision<'a>(groups: impl IntoIterator<Item = &'a RuleGroup>) -> Option<u64> {
     let revisions: Vec<u64> = groups.into_iter().map(group_revision).collect();
     (!revisions.is_empty()).then(|| hash(&revisions))
@@ -92,8 +92,9 @@ pub fn silence_revision(silence: &Silence) -> u64 {
     hash(&(&silence.matchers, times_ms, &silence.created_by, &silence.comment))
 }
 
-/// Returns the revision of a notification configuration. Hashing its secrets would let readers guess them. So the text
-/// is hashed with its secrets masked, together with `nonce`, a random number that every change replaces.
+/// Returns the revision of a notification configuration. A hash of its secrets would let readers of the revision guess
+/// them. So the text is hashed with its secrets masked, together with `nonce`. That is a random number which every
+/// change replaces, so that a change of a secret still changes the revision.
 pub fn config_revision(text: &str, templates: &[TemplateFile], nonce: Option<u64>) -> u64 {
     hash(&(mask_secrets(text), templates, nonce))
 }

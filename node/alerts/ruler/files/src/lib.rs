@@ -1,5 +1,5 @@
-//! Reads rule files and Alertmanager's configuration from disk. The commands that apply such files and the server,
-//! which seeds a new cluster from them, read them in the same way.
+//! Reads rule files and Alertmanager's configuration from disk. Both the commands that apply such files and the server,
+//! which seeds a new cluster from them, use this crate, so they read the files in the same way.
 
 mod notify_file;
 mod rule_files;

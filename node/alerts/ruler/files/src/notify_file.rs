@@ -9,7 +9,7 @@ use quorate_config::patterns::matching;
 use quorate_ruler_api::NotifySource;
 use quorate_runtime::{Clock as _, SystemClock};
 
-/// Alertmanager's configuration file, checked.
+/// An Alertmanager configuration file that has been read and validated.
 pub struct NotifyFile {
     /// The text of the file, and the templates that it names, in the order in which they are defined.
     pub source: NotifySource,
@@ -30,7 +30,7 @@ pub fn read_notify_file(file: &Path) -> anyhow::Result<NotifyFile> {
     for pattern in &config.template_patterns {
         let mut found = matching(folder, Path::new(pattern))?;
         found.retain(|path| path.exists() && !path.is_dir());
-        // As in Alertmanager, this is not an error.
+        // As in Alertmanager, a pattern that matches no template file is not an error.
         if found.is_empty() {
             warnings.push(format!("{}: no template file matches {pattern}", file.display()));
         }

@@ -1,6 +1,7 @@
-//! Finds and reads rule files, and gives each its namespace.
+//! Finds and reads rule files, and assigns each a namespace.
 //!
-//! A namespace depends on the file and on the one path by which it was found, never on the other paths of a command.
+//! A file's namespace depends only on the file and on the path argument through which it was found. It never depends on
+//! the command's other paths.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -34,8 +35,8 @@ pub struct Namespace {
     pub file: PathBuf,
     /// The rule groups of the namespace.
     pub groups: Vec<RuleGroup>,
-    /// The text of the file, if a node can parse it as it is and get the same groups. The line numbers in the node's
-    /// errors then refer to the file.
+    /// The text of the file, if a node would get the same groups by parsing that text unchanged. Sending the text makes
+    /// the line numbers in the node's errors match the file.
     pub text: Option<String>,
 }
 
@@ -52,8 +53,8 @@ pub struct RuleSet {
     pub warnings: Vec<String>,
     /// The errors in the files.
     pub diagnostics: Vec<String>,
-    /// A message for each file whose namespace is already taken by another file, so that their rules would replace each
-    /// other.
+    /// A message for each file whose namespace is already used by another file. The rules of two such files would
+    /// replace each other.
     pub conflicts: Vec<String>,
     /// Folders and patterns without a rule file.
     pub empty: Vec<String>,
@@ -66,7 +67,7 @@ struct RuleFilePath {
     path: PathBuf,
     /// The file's namespace, unless the file names one itself.
     name: String,
-    /// Whether the file was found in a directory. Such a file need not be a rule file.
+    /// Whether the file was found by searching a directory. If so, it may turn out not to be a rule file.
     is_in_folder: bool,
 }
 
@@ -99,8 +100,8 @@ impl RuleSet {
         set
     }
 
-    /// Warns of an SLO that is in two files, or that is present together with the rules that were generated from it.
-    /// Either would write each series twice.
+    /// Warns about an SLO that is defined in two files, or whose generated rules are also present as a file. In both
+    /// cases each of its series would be written twice.
     fn warn_of_repeated_slos(&mut self) {
         let mut first_files = BTreeMap::new();
         let mut files_by_group: BTreeMap<&str, Vec<&PathBuf>> = BTreeMap::new();
@@ -270,8 +271,8 @@ impl Search {
             return Ok(());
         }
         for name in names_in(folder)? {
-            // Hidden entries are skipped: `.git`, files of editors, and `..data`, where Kubernetes keeps the files a
-            // second time.
+            // Hidden entries are skipped. They include `.git`, editors' temporary files, and `..data`, in which
+            // Kubernetes keeps a second copy of the files.
             if name.to_string_lossy().starts_with('.') {
                 continue;
             }
