@@ -1,7 +1,7 @@
 //! Reads and caches the log lines that the annotations of firing alerts show.
 //!
-//! The lines of an alert change with each evaluation. They are read only now and then, because each change of an annotation
-//! is replicated.
+//! The most recent lines of an alert would differ at each evaluation. They are read only now and then, because each
+//! change of an annotation has to be replicated.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -20,11 +20,11 @@ use quorate_series::Labels;
 use quorate_sorting::Order as _;
 use tokio::time::{Instant, timeout_at};
 
-/// The longest that the alerts of a group wait for their lines.
+/// The longest time that the alerts of a group wait for their log lines.
 pub(crate) const LINES_WITHIN: Duration = Duration::from_secs(3);
-/// The most alerts of a rule that have lines.
+/// The maximum number of alerts of one rule that get log lines.
 pub(crate) const MAX_ALERTS: usize = 100;
-/// The most alerts of a rule whose lines are read in one evaluation.
+/// The maximum number of alerts of one rule whose lines are read in one evaluation.
 pub(crate) const MAX_READS: usize = 20;
 /// How many alerts have their lines read concurrently.
 const AT_ONCE: usize = 4;
@@ -35,17 +35,18 @@ pub(crate) const REFRESH_MS: i64 = 5 * 60_000;
 /// After this time a read that has failed is tried again.
 const RETRY_MS: i64 = 60_000;
 
-/// The lines of a rule's firing alerts. A new leader reads them again.
+/// The cached log lines of a rule's firing alerts. The cache isn't replicated, so a new leader reads the lines again.
 #[derive(Default)]
 pub(crate) struct RecentLines {
     pub(crate) by_series: LinesBySeries,
-    /// When the lines of each series are read next. It is compared with the time at which the rule's queries are
-    /// evaluated, not with the wall clock.
+    /// When the lines of each series are due to be read next. These times are compared with the evaluation time of the
+    /// rule's queries, not with the wall clock.
     due_ms: HashMap<Labels, i64>,
 }
 
 impl RecentLines {
-    /// Forgets the series that don't fire, and returns those to read now, beginning with the ones that were never read.
+    /// Drops the series that no longer fire. Returns the series whose lines should be read now, beginning with those
+    /// that were never read.
     fn take_due(&mut self, firing: &[&Labels], time_ms: i64) -> Vec<Labels> {
         let still: HashSet<&Labels> = firing.iter().copied().collect();
         self.due_ms.retain(|series, _| still.contains(series));
@@ -65,8 +66,8 @@ impl RecentLines {
         all.take(MAX_READS).cloned().collect()
     }
 
-    /// Stores the result of a read, where `None` is a failure. The old lines are kept only after a failure. Otherwise
-    /// they are replaced, because they may have been deleted.
+    /// Stores the result of a read, where `None` means that it failed. After a failure, the old lines are kept. A
+    /// successful read always replaces them, because they may have been deleted since.
     fn put(&mut self, series: &Labels, read: Option<Vec<AlertLine>>, time_ms: i64) {
         let after_ms = if read.is_some() { REFRESH_MS } else { RETRY_MS };
         self.due_ms.insert(series.clone(), time_ms + after_ms);
@@ -131,7 +132,7 @@ impl LineReader<'_> {
                 self.lines.search(&caller, search, ReadOptions::default()),
             );
             let mut found = page.await.map_err(late)??.entries;
-            // Two log queries may find the same line.
+            // Two log queries may find the same line, so drop duplicates.
             found.retain(|entry| !entries.contains(entry));
             entries.extend(found);
         }

@@ -34,16 +34,16 @@ use crate::plan::may_call;
 use crate::ruler::Ruler;
 use crate::{counts, health, reads};
 
-/// Longest wait for a response, elections included.
+/// The longest wait for a response, including the time for elections.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest wait for the newest state before a read uses the local one. It is short, because people look at alerts
-/// when much is broken.
+/// How long a read waits for the replica to catch up before it uses the local state anyway. It is short, because people
+/// look at alerts precisely when the cluster is in trouble.
 pub(crate) const FRESH_WITHIN: Duration = Duration::from_millis(500);
-/// For how long a node tries to report to the leader what it has done.
+/// How long a former leader keeps trying to report its work to the new leader.
 const REPORT_WITHIN: Duration = Duration::from_secs(120);
-/// The pause before a node that is still sending is asked again.
+/// The pause before a node that is still sending notifications is asked again whether it has finished.
 const RETRY: Duration = Duration::from_millis(100);
-/// Every release begins its error with these words if it doesn't know a request.
+/// The words with which every release begins its error for a request that it doesn't know.
 const UNREADABLE_CALL: &str = "an unreadable call";
 
 impl RulerApi for Ruler {
@@ -80,7 +80,8 @@ impl RulerApi for Ruler {
             if view.level < level::ON_CALL {
                 refuse_on_call(&request)?;
             }
-            // `PutAlerts` keeps the cached counts, because its senders post all the time and don't look at the counts.
+            // `PutAlerts` doesn't invalidate the cached counts, because its senders post all the time and don't look at
+            // the counts.
             let changes_counts = !is_read(&request) && !matches!(request, RulerRequest::PutAlerts(_));
             let name = tenant.clone();
             let tenant = tenant.to_string();
@@ -127,7 +128,8 @@ impl RulerApi for Ruler {
                 RulerRequest::ApplyRules { namespaces, prune } if view.level < level::STAGED_CHANGES => {
                     self.apply_in_turn(tenant, namespaces, prune).await
                 }
-                // The request is sent as `Rules`, because a node of an earlier release may have to respond.
+                // The request is sent as `Rules`, because the node that responds may run an earlier release that
+                // doesn't know `RuleGroups`.
                 RulerRequest::RuleGroups => {
                     let request = RulerRequest::Rules;
                     self.call(Message::Request { tenant, request }).await
@@ -147,7 +149,8 @@ fn unexpected() -> ApiError {
     ApiError::new(ErrorCode::Internal, "an unexpected answer about alerts")
 }
 
-/// Fails if a request needs revisions. During an upgrade, the leader may run a release that knows none.
+/// Fails if a request has preconditions on revisions. This is used during an upgrade, when the leader may run a release
+/// that has no revisions.
 pub(crate) fn refuse_preconditions(request: &RulerRequest) -> Result<(), ApiError> {
     use RulerRequest::{ChangeRules, PutConfigIf, PutSilenceIf, RestoreSilences};
     match request {
@@ -157,8 +160,8 @@ pub(crate) fn refuse_preconditions(request: &RulerRequest) -> Result<(), ApiErro
     }
 }
 
-/// Fails if a request needs format level 7 for on-call features or for rules of the web UI. During an upgrade, the
-/// leader may run a release that knows no schedules, and that prunes the rules of the web UI.
+/// Fails if a request uses on-call features or rules of the web UI, which need format level 7. This is used during an
+/// upgrade, when the leader may run a release that has no schedules, and that would prune the rules of the web UI.
 fn refuse_on_call(request: &RulerRequest) -> Result<(), ApiError> {
     let feature = match request {
         RulerRequest::AcknowledgeFor(..) => Some("an acknowledgement that expires"),
@@ -187,8 +190,8 @@ fn needs_revisions() -> ApiError {
     ApiError::new(ErrorCode::Disabled, what)
 }
 
-/// Fails if a rule calls one of Quorate's own functions. During an upgrade, the leader may run a release that can't
-/// evaluate them.
+/// Fails if a rule calls one of Quorate's own functions. This is used during an upgrade, when the leader may run a
+/// release that can't evaluate them.
 pub(crate) fn refuse_own_functions(request: &RulerRequest) -> Result<(), ApiError> {
     let calls =
         |text: &str| quorate_promql::parse(text).is_ok_and(|expr| expr.calls(FunctionSpec::is_extension));
@@ -214,8 +217,8 @@ impl Ruler {
         let (RulerResponse::Alerts(alerts), RulerResponse::Rules(groups)) = (alerts?, groups?) else {
             return Err(unexpected());
         };
-        // This check comes after the reads above, which wait until a new cluster has its rules group. Otherwise that
-        // wait would be reported as an outage.
+        // This check has to come after the reads above, because they wait until a new cluster has its rules group. If
+        // it came first, a cluster that is still starting would be reported as an outage.
         let stopped = health::of_cluster(self).await;
         let now_ms = self.clock.now_ms();
         Ok(off_worker(!alerts.is_empty(), move || AlertCounts {
@@ -234,8 +237,8 @@ impl Ruler {
         }
     }
 
-    /// Sends changes of rules to the leader. A leader of an earlier release can't delete a single group. In that case
-    /// the namespace is replaced with its remaining groups, which is what the nodes of that release do.
+    /// Sends changes of rules to the leader. A leader of an earlier release can't delete a single group. With such a
+    /// leader, the whole namespace is replaced by its remaining groups instead, as the nodes of that release do.
     pub(crate) async fn change_rules(
         &self,
         tenant: String,
@@ -272,8 +275,8 @@ impl Ruler {
         call(RulerRequest::ReplaceRules { namespace, groups }).await
     }
 
-    /// Applies the namespaces one after another. During an upgrade, the leader may run a release that takes only one at
-    /// a time.
+    /// Applies the namespaces one after another. This is used during an upgrade, when the leader may run a release that
+    /// accepts only one namespace per request.
     async fn apply_in_turn(
         &self,
         tenant: String,
@@ -294,11 +297,11 @@ impl Ruler {
         Ok(RulerResponse::Done)
     }
 
-    /// Reports to the current leader what this node has done while it led.
+    /// Reports to the current leader what this node did while it was the leader.
     pub(crate) async fn report(&self, message: Message) {
         let deadline = Instant::now() + REPORT_WITHIN;
-        // A call to a failed leader may hang. It must time out early, while the next leader still waits for this node's
-        // report.
+        // A call to a failed leader may hang. The timeout is short so that the retry reaches the next leader while that
+        // leader is still waiting for this node's report.
         while let Err(error) = self.call_within(&message, LEASE / 2).await {
             if Instant::now() >= deadline {
                 return tracing::warn!(%error, "no leader was found to take a report; its work may be done again");
@@ -327,15 +330,19 @@ impl Ruler {
         self.client.call(message, deadline, || self.serve(message)).await
     }
 
-    /// Waits, for at most [`LEASE`], until no other node is sending a notification or reporting a delivery. No other
-    /// node begins an attempt once this node's leadership is confirmed.
+    /// Waits, for at most [`LEASE`], until no other node is sending a notification or reporting a delivery. One such
+    /// wait is enough, because no other node begins an attempt once this node's leadership is confirmed.
     pub(crate) async fn others_are_quiet(&self, lease_end: impl Fn(u64) -> Instant) {
         let nodes = self.client.network().holders().into_iter();
         join_all(nodes.map(|node| self.node_is_quiet(node, lease_end(node)))).await;
     }
 
-    /// Waits until a node says that it is neither sending nor reporting, its process is gone, or its lease has ended
-    /// without a response. A node that says it is still busy is waited for until `LEASE` has passed.
+    /// Waits until one of these holds:
+    /// * The node says that it is neither sending notifications nor reporting deliveries.
+    /// * Its process is gone.
+    /// * Its lease has ended without a response.
+    ///
+    /// If the node says that it is still busy, the wait lasts up to `LEASE`.
     async fn node_is_quiet(&self, node: u64, lease_end: Instant) {
         let began = Instant::now();
         // A node stops sending notifications when its lease ends, but may still be reporting earlier deliveries. So it
@@ -370,7 +377,7 @@ impl Ruler {
             return Err(CallError { error, leader: None });
         };
         if let Some(request) = message.as_read() {
-            // A stale response is better than none.
+            // If the replica can't catch up, respond anyway, because a stale response is better than none.
             let _ = log.catch_up(FRESH_WITHIN).await;
             return Ok(reads::look(self, &table, message.tenant(), request).await?);
         }
@@ -388,7 +395,7 @@ impl Ruler {
         };
         let gone = |_| ApiError::new(ErrorCode::NoLeader, "the leader of the rules group has changed");
         let answered = async {
-            // The receiver lives as long as this node.
+            // The error is ignored, because the channel's receiver lives as long as this node.
             let _ = self.calls.send(call).await;
             response.await
         };

@@ -1,4 +1,5 @@
-//! What the ruler runs on: the group's log, the storage of samples, and the notifier. The simulation replaces them.
+//! The interfaces that the ruler depends on: the group's Raft log, the storage of samples, and the notifier. The
+//! simulation replaces them with its own implementations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use crate::rows::Formats;
 /// The rows and the log of this node's replica.
 pub(crate) type LocalReplica = (Table, Arc<dyn Log>);
 
-/// A node was elected for a term.
+/// The election of a node as the leader of a term.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Election {
     pub(crate) term: u64,
@@ -31,12 +32,12 @@ pub(crate) trait Log: Send + Sync {
     /// Commits a change and returns the reply of the state machine.
     fn propose(&self, change: Bytes) -> BoxFuture<'_, Result<Bytes, ApiError>>;
 
-    /// Waits until this replica has applied all that was committed before the call. At the leader this also proves that
-    /// it leads.
+    /// Waits until this replica has applied everything that was committed before the call. On the leader, success also
+    /// confirms that it is still the leader.
     fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// Returns the term in which this replica leads, as far as it knows. Work that a leader began is valid only in its
-    /// term, because others may have led in between.
+    /// Returns the term in which this replica is the leader, or `None` if it isn't the leader as far as it knows. Work
+    /// that a leader began is valid only within that term, because other nodes may have led before its next term.
     fn lead_term(&self) -> Option<u64>;
 
     /// Whether this replica may serve reads when it can't catch up. A joining replica may not, because it may be empty.
@@ -52,10 +53,10 @@ pub(crate) trait Log: Send + Sync {
     /// replica is closed, the future never completes.
     fn election_after(&self, term: u64) -> BoxFuture<'_, Election>;
 
-    /// The formats that the cluster allows.
+    /// Returns which formats of rows the cluster's format level allows.
     fn formats(&self) -> Formats;
 
-    /// The largest change that [`Log::propose`] takes.
+    /// Returns the size of the largest change that [`Log::propose`] accepts.
     fn max_entry_bytes(&self) -> usize;
 }
 
@@ -154,8 +155,8 @@ pub(crate) type Sample = (i64, RuleResult);
 pub(crate) struct Refusal {
     pub(crate) text: String,
     pub(crate) samples: u64,
-    /// Whether all samples were refused because their series already had another value at that time, as when a tick is
-    /// evaluated again.
+    /// Whether every refused sample was refused because its series already had another value at that time. That happens
+    /// when a tick is evaluated again.
     pub(crate) are_duplicates: bool,
 }
 

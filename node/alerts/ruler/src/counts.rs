@@ -17,7 +17,7 @@ use tokio::time::Instant;
 const MAX_LISTED: usize = 20;
 /// The longest severity that is shown, in characters.
 const MAX_SEVERITY: usize = 64;
-/// A response is reused for this many times as long as it took to compute, up to [`MAX_REUSE`].
+/// A response is cached for this multiple of the time that it took to compute, up to [`MAX_REUSE`].
 const REUSE_FACTOR: u32 = 10;
 const MAX_REUSE: Duration = Duration::from_secs(5);
 /// A group is late once the time since its last tick exceeds the sum of two intervals, the duration of its last
@@ -62,7 +62,8 @@ impl CountsCache {
         Ok(counts)
     }
 
-    /// Drops the cached counts of a tenant, because whoever has made a change expects to see it.
+    /// Drops the cached counts of a tenant after a change, because the user who made the change expects to see it at
+    /// once.
     pub(crate) fn forget(&self, tenant: &str) {
         self.0.lock().remove(tenant);
     }

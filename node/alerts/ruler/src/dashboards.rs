@@ -37,7 +37,7 @@ impl Ruler {
         })
     }
 
-    /// Decides on a request that commits nothing, from what this replica has applied.
+    /// Decides on a request that commits nothing, using the state that this replica has applied.
     fn decide_dashboards(&self, table: &Table, request: &Request) -> Result<Decision, ApiError> {
         off_worker(!matches!(request, Request::Get(..)), || {
             let stored = table.rows_with(&request.key_prefixes());
@@ -69,7 +69,7 @@ impl Ruler {
                     leader: log.leader().filter(|node| *node != self.client.network().own()),
                 });
             }
-            // A stale response is better than none.
+            // If the replica can't catch up, respond anyway, because a stale response is better than none.
             _ => drop(log.catch_up(FRESH_WITHIN).await),
         }
         Ok(self.decide_dashboards(&table, request)?.response)

@@ -14,7 +14,7 @@ pub fn definition_prefixes(tenant: &str) -> Vec<Vec<u8>> {
 
 /// Decodes the rows of one tenant.
 pub fn read_definitions(rows: Vec<(Bytes, Bytes)>) -> Result<Definitions, ApiError> {
-    // At `i64::MAX` every silence has expired, so none has to be compiled.
+    // Load the rows as of the time `i64::MAX`. Every silence has expired by then, so no matchers have to be compiled.
     let tenant = rows::load(rows, i64::MAX).map_err(|error| {
         let what = format!("the stored rules and silences can't be read by this version ({error})");
         ApiError::new(ErrorCode::Internal, what)

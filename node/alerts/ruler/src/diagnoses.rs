@@ -1,6 +1,6 @@
 //! Fills in the annotation `diagnosis: auto` just before a notification is sent.
 //!
-//! Like a rendered template, the text belongs only to the attempt: it is neither stored nor replicated.
+//! Like a rendered template, the text exists only for the attempt to deliver. It is neither stored nor replicated.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -20,14 +20,15 @@ use crate::metrics::RulerMetrics;
 /// The annotation and the value with which a rule asks for a diagnosis.
 const ANNOTATION: &str = "diagnosis";
 const AUTO: &str = "auto";
-/// The longest that a notification waits for its diagnosis.
+/// The longest time that a notification waits for its diagnosis.
 const MAX_WAIT: Duration = Duration::from_secs(3);
-/// For how long a diagnosis is reused for retries and other integrations, and counts against the limits.
+/// How long a diagnosis is kept. During that time it is reused for retries and other integrations, and it counts
+/// against the limits below.
 const KEPT_FOR: Duration = Duration::from_secs(60);
-/// The most diagnoses of a tenant within `KEPT_FOR`.
+/// The maximum number of diagnoses for one tenant within `KEPT_FOR`.
 const MAX_OF_TENANT: usize = 6;
-/// The most diagnoses for alerts of one name within `KEPT_FOR`, so that the storm of one rule leaves some for the
-/// others.
+/// The maximum number of diagnoses for alerts of one name within `KEPT_FOR`. This keeps an alert storm of one rule from
+/// using up the tenant's whole limit.
 const MAX_OF_NAME: usize = 2;
 
 /// The text of a diagnosis, or `None` if it failed.
@@ -58,8 +59,9 @@ impl Diagnoses {
         *self.diagnoser.lock() = Some(diagnoser);
     }
 
-    /// Returns a copy of the notification without the annotations `diagnosis: auto`. Of the firing alerts that had one,
-    /// the oldest gets a diagnosis if that is possible. Returns `None` if no alert asks for a diagnosis.
+    /// Returns a copy of the notification in which the annotations `diagnosis: auto` are removed. If possible, the
+    /// oldest firing alert that had this annotation gets a diagnosis instead. Returns `None` if no alert asks for a
+    /// diagnosis.
     pub(crate) async fn fill_in(
         &self,
         tenant: &Arc<str>,

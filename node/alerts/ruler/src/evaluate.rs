@@ -1,5 +1,5 @@
-//! Evaluates a bundle: rule groups of one tenant that are due together, each at its own tick. They go through their
-//! stages (see `plan.rs`) together, with one read and one write for each stage.
+//! Evaluates a *bundle*: rule groups of one tenant that are due together, each at its own tick. The groups go through
+//! their stages (see `plan.rs`) together, with one read and one write for each stage.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -25,16 +25,19 @@ use crate::plan::{Expression, Planned, plan};
 use crate::record::{AlertSeries, is_out_of_capacity, write_each};
 use crate::rule_step::{RuleStep, StepContext};
 
-/// While storage is healthy, a stage waits this long for its `ALERTS`, so that users see them.
+/// How long a stage waits until its `ALERTS` samples are stored, so that users can query them. It waits only while
+/// storage is healthy.
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
-/// From this many samples on, writing `ALERTS` is deferred, so that the notifications get the CPU first.
+/// The number of `ALERTS` samples of one rule from which writing them is deferred, so that the notifications get the
+/// CPU first.
 const DEFERRED_FROM: usize = 10_000;
-/// How long alerts wait for samples that later rules of their group may read: longer than an election.
+/// How long a stage waits until the samples that later rules of its group may read are stored. This is longer than an
+/// election takes.
 const RECORD_WITHIN: Duration = Duration::from_secs(3);
-/// How much longer a stage waits for each sample that later rules may read.
+/// The time that is added to `RECORD_WITHIN` for each sample that later rules may read.
 const WAIT_PER_SAMPLE: Duration = Duration::from_micros(100);
 
-/// Returns how long a stage waits until storage has taken samples that later rules may read.
+/// Returns how long a stage waits for storage to accept this many samples that later rules may read.
 fn longest_wait_for(samples: usize) -> Duration {
     RECORD_WITHIN + WAIT_PER_SAMPLE * u32::try_from(samples).unwrap_or(u32::MAX)
 }
@@ -192,8 +195,8 @@ impl Evaluator {
                 Err(error) if made > 0 => (made, &error.message),
                 _ => continue,
             };
-            // The wait counts towards the duration, because a group that waits longer than its interval has to skip
-            // ticks.
+            // The wait counts towards the evaluation's duration, because a group that waits longer than its interval
+            // has to skip ticks.
             step.done.took += std::mem::take(&mut waited);
             self.not_stored.inc_by(lost);
             step.done.error = format!("samples are not stored: {why}");
@@ -237,8 +240,11 @@ impl Evaluator {
     }
 }
 
-/// Queues `ALERTS` for writing. Samples that a later rule of their group reads are waited for like recorded ones. Others
-/// are waited for only while storage is fast, and a rule with very many puts them into `deferred` instead.
+/// Queues the rules' `ALERTS` samples for writing.
+///
+/// If a later rule of the group reads them, this waits for the write, as it does for the samples of recording rules.
+/// Otherwise it waits only briefly, and only while storage is fast. A rule with very many samples that no later rule
+/// reads puts them into `deferred` instead of queueing them.
 async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     let (deferred, mut queued): (Vec<_>, Vec<_>) = steps
         .iter_mut()
@@ -273,11 +279,12 @@ async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     }
 }
 
-/// Reports that the `ALERTS` that later rules read were not stored within `waited`.
+/// Sets the error of each rule whose `ALERTS` a later rule reads, to report that these samples were not stored within
+/// `waited`.
 fn report_unseen_alerts(steps: &mut [&mut RuleStep<'_>], waited: Duration) {
     let mut uncounted = waited;
     for step in steps.iter_mut().filter(|step| step.planned.has_later_reader) {
-        // The wait counts towards the duration once, as that for recorded samples does.
+        // The wait is added to the duration of only one rule, as is the wait for the samples of recording rules.
         step.done.took += std::mem::take(&mut uncounted);
         if step.done.error.is_empty() {
             step.done.error = format!(

@@ -8,8 +8,8 @@ use quorate_cluster::meta::RULES_GROUP;
 use quorate_cluster::table::{TableKind, TableSpec};
 use quorate_cluster::{Db, level};
 
-/// An attempt to notify may continue for this long after the leadership was last confirmed. A new leader waits at most
-/// as long for the old one.
+/// How long an attempt to notify may continue after the leadership was last confirmed. A new leader waits at most this
+/// long for the old leader's attempts.
 pub(crate) const LEASE: Duration = Duration::from_secs(10);
 
 /// The table that holds rules, alerts and notifications.
@@ -18,8 +18,8 @@ pub static RULES_TABLE: TableSpec = TableSpec {
     group: RULES_GROUP,
     prefix: b"watch/",
     level: level::RULES,
-    // Alerting continues when the disk is nearly full, above all for the alert about that. The group's log is purged
-    // every minute.
+    // Alerting continues when the disk is nearly full, especially so that the alert about the full disk can be sent.
+    // The group's log stays small, because it is purged every minute.
     ignores_shortages: true,
     leader_lease: LEASE,
 };

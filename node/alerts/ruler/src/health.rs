@@ -1,4 +1,5 @@
-//! Finds out whether alerting has stopped. Reads still succeed then, and an empty list of alerts would look like good news.
+//! Detects whether alerting has stopped. That has to be reported explicitly, because reads still succeed in that state,
+//! and an empty list of alerts would look like good news.
 
 use std::time::Duration;
 
@@ -21,12 +22,13 @@ const QUIET: &str = "no rules are evaluated and no notifications are sent: the c
 const NO_MAJORITY: &str = "alerts may be out of date: this node reaches no majority of the cluster, and unless other \
                            nodes have one, no rules are evaluated and no notifications are sent";
 
-/// Returns what stops the alerting of all tenants, if anything does.
+/// Returns the reason why alerting has stopped for all tenants, or `None` if it hasn't.
 pub(crate) async fn of_cluster(ruler: &Ruler) -> Option<String> {
     if ruler.is_quiet() {
         return Some(QUIET.to_owned());
     }
-    // An attempt fails at once while the group is being bootstrapped, or has no leader.
+    // Retry until the deadline, because an attempt fails at once while the group is being bootstrapped or has no
+    // leader.
     let deadline = Instant::now() + MAJORITY_WITHIN;
     while !reaches_majority(ruler, deadline).await {
         if Instant::now() + PAUSE >= deadline {
@@ -61,7 +63,7 @@ async fn reaches_majority(ruler: &Ruler, deadline: Instant) -> bool {
     }
     let responses = join_all(calls).await;
     let unreachable = responses.iter().filter(|response| {
-        // A node that is sending notifications refuses the probe with this code.
+        // A node that is sending notifications refuses the probe with `Overloaded`, so that code counts as a response.
         matches!(response, Err(failure) if failure.error.code != ErrorCode::Overloaded)
     });
     2 * unreachable.count() < responses.len()

@@ -1,4 +1,4 @@
-//! An evaluation of a rule group: what the leader hands to the evaluator, and gets back.
+//! The input and the result of a rule group's evaluation, which the leader exchanges with the evaluator.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -26,12 +26,12 @@ pub(crate) type Written = Arc<[Labels]>;
 pub(crate) struct Version {
     pub(crate) name: GroupName,
     pub(crate) group: RuleGroup,
-    /// A name for each rule, for the tenant's own Alertmanagers.
+    /// An identifier for each rule, used when its alerts are sent to the tenant's own Alertmanagers.
     pub(crate) identities: Vec<Arc<str>>,
     /// For each rule, the last error of writing its `ALERTS`.
     pub(crate) problems: Vec<Problem>,
     pub(crate) interval_ms: i64,
-    /// How far queries and samples lie before the tick.
+    /// The query offset: how long before the tick the queries are evaluated and the samples are stamped.
     pub(crate) offset_ms: i64,
     /// The parsed rules. They are planned at the first evaluation, so that the leader's loop doesn't wait for that.
     pub(crate) plan: OnceLock<Vec<Planned>>,
@@ -79,13 +79,14 @@ pub(crate) struct Job {
     pub(crate) last_tick_ms: Option<i64>,
     /// Whether the samples of this tick may have been written already.
     pub(crate) may_be_repeat: bool,
-    /// Whether the previous tick took long, or there was none.
+    /// Whether the group may be slow, because its previous tick took long or because there was no previous tick.
     pub(crate) may_be_slow: bool,
     /// Whether a rule may call a function that fits a baseline to the history of a series, which can be slow.
     pub(crate) may_fit: bool,
     /// Whether a rule may wait for the store of the archive. `None` until the group is planned.
     pub(crate) reads_archive: Option<bool>,
-    /// The outcome of each rule at the previous tick. The evaluation replaces them by the outcomes of this tick.
+    /// Before the evaluation, the outcome of each rule at the previous tick. The evaluation replaces these with the
+    /// outcomes of this tick.
     pub(crate) rules: Vec<RuleOutcome>,
 }
 
@@ -97,9 +98,10 @@ pub(crate) struct RuleOutcome {
     pub(crate) alerts: Arc<[ActiveAlert]>,
     /// How the alerts differ from those of the previous tick.
     pub(crate) changes: Vec<AlertChange>,
-    /// Samples of `ALERTS` that are too numerous to be written before the notifications are sent.
+    /// `ALERTS` samples whose write is deferred until the notifications are sent, because there are too many of them.
     pub(crate) deferred: Vec<Sample>,
-    /// The additional memory of the alerts, reserved until the worker has counted them.
+    /// A reservation of the additional memory that the new alerts take. It is held until the worker has charged them to
+    /// the tenant's account.
     pub(crate) reservation: Option<Reservation>,
     /// The series that the rule wrote, or `None` if this leader hasn't evaluated the rule yet.
     pub(crate) written: Option<Written>,

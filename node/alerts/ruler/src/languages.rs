@@ -12,8 +12,8 @@ fn needs_level(subject: &str) -> ApiError {
     ApiError::new(ErrorCode::Disabled, what)
 }
 
-/// Fails if a request stores a LogQL group. A node of an earlier release may lead next, and couldn't read the tenant's
-/// rules.
+/// Fails if a request stores a LogQL group. A node of an earlier release may become the next leader, and would then be
+/// unable to read the tenant's rules.
 pub(crate) fn refuse_logql(request: &RulerRequest) -> Result<(), ApiError> {
     match request
         .groups()

@@ -9,7 +9,7 @@ use quorate_proto::ErrorCode;
 use quorate_records_api::LineApi;
 use tokio::time::{Instant, timeout};
 
-/// How long after its deadline a read may still report why it has failed.
+/// How long to keep waiting for a read after its deadline, so that it can report why it has failed.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Evaluates a metric query. An error means that the cluster can't answer at the moment.
@@ -39,7 +39,8 @@ pub(crate) async fn evaluate(
             }
             Err(error.message)
         }
-        // A scan that timed out would do so again, and a retry would hold up its group for ever.
+        // A timeout fails the rule and isn't retried. The scan would time out again, and retrying would block its group
+        // for ever.
         _ => Err(format!(
             "the query was stopped after {}s; select fewer streams or a shorter range, or raise both the group's interval and read.timeout",
             started.elapsed().as_secs()

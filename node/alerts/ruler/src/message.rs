@@ -30,11 +30,11 @@ pub(crate) enum Message {
     /// Sent by a new leader. It succeeds if this node is not sending any notification, and otherwise fails with
     /// `Overloaded`. Leaders of other releases rely on that code.
     IsQuiet,
-    /// From format level 6 on: the sender lost the leadership while it was evaluating these groups, and is still alive.
-    /// So the unfinished evaluations must not count as crashes.
+    /// Reports that the sender lost the leadership while it was evaluating these groups, but is still alive. So the
+    /// unfinished evaluations must not count as crashes. This message needs format level 6.
     Survived { tenant: String, groups: Vec<GroupName> },
-    /// From format level 6 on: a read whose response is compressed, and includes the deliveries, acknowledgements and
-    /// escalations of alerts.
+    /// A read whose response is compressed, and includes the deliveries, acknowledgements and escalations of alerts.
+    /// This message needs format level 6.
     Packed { tenant: String, request: RulerRequest },
 }
 
@@ -50,7 +50,7 @@ impl Message {
         }
     }
 
-    /// The request, if it is a read, which any replica can serve.
+    /// Returns the request if it is a read, which any replica can serve.
     pub(crate) fn as_read(&self) -> Option<&RulerRequest> {
         match self {
             Message::Request { request, .. } | Message::Packed { request, .. } => {
@@ -141,7 +141,7 @@ pub(crate) struct Call {
     pub(crate) reply: oneshot::Sender<Result<RulerResponse, ApiError>>,
 }
 
-/// A change of a dashboard for the leader, with the sender of its response.
+/// A request to the leader to change a dashboard, with the channel for its response.
 pub(crate) type DashboardCall = (
     quorate_dashboards::Request,
     oneshot::Sender<Result<quorate_dashboards::Response, ApiError>>,

@@ -1,5 +1,5 @@
-//! Notifies that the rules group has lost its majority. This is the only notification that a node sends without a
-//! majority. Nothing is evaluated, recorded or resolved.
+//! Sends the notification that the rules group has lost its majority. This is the only notification that a node sends
+//! without a majority. While there is no majority, no rules are evaluated, and no alerts are recorded or resolved.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::tenant::Tenant;
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// How long an attempt to deliver may take, and the pause before the next one.
 const RETRY: Duration = Duration::from_secs(30);
-/// The most names of alerts in the text.
+/// The maximum number of alert names in the notification's text.
 const MAX_NAMES: usize = 20;
 
 struct Notice {
@@ -35,7 +35,8 @@ pub(crate) async fn notify_of_lost_majorities(ruler: &Ruler, (table, log): &Loca
         sleep(CHECK_INTERVAL).await;
         let mut due = Instant::now() + after;
         let mut unsent: Option<Vec<Notice>> = None;
-        // A replica that is joining or has left knows of no leader, although the group may have one.
+        // A replica that is joining or has left doesn't count as evidence of an outage. It knows of no leader even if
+        // the group has one.
         while !ruler.is_quiet() && log.serves_stale_reads() && log.catch_up(CHECK_INTERVAL).await.is_err() {
             if Instant::now() >= due {
                 let unsent = unsent.get_or_insert_with(|| {

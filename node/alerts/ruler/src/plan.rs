@@ -1,7 +1,8 @@
-//! A rule group that is ready to be evaluated: parsed, and divided into stages.
+//! Prepares a rule group for evaluation: parses its rules, and divides them into stages.
 //!
-//! A rule sees what the rules before it recorded at the same tick, and nothing of those after it. Each stage is read
-//! and then written as a whole, so the number of writes is the length of the group's longest chain of dependent rules.
+//! A rule sees what the rules before it recorded at the same tick, but nothing that the rules after it record. All
+//! queries of a stage run together, and then all its samples are written together. So the number of writes is the
+//! length of the group's longest chain of dependent rules.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -41,11 +42,11 @@ impl Expression {
 
 /// A rule that is ready to be evaluated.
 pub(crate) struct Planned {
-    /// The parsed expression. It was checked when it was stored, but may fail here because this node supports less of
-    /// its language.
+    /// The parsed expression. It was validated when it was stored, but parsing may still fail here if this node
+    /// supports fewer features of the language.
     pub(crate) query: Result<Expression, QueryError>,
     pub(crate) compiled: Compiled,
-    /// What the rule's annotations get from `lines`.
+    /// The cached log lines that the rule's annotations get from the template function `lines`.
     pub(crate) lines: Mutex<RecentLines>,
     /// The rule's stage. Stages are numbered from 0, without gaps.
     pub(crate) stage: usize,
@@ -58,7 +59,8 @@ const ALERT_METRICS: [&str; 2] = ["ALERTS", "ALERTS_FOR_STATE"];
 
 /// Plans the rules of a group, and returns them in their order.
 pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
-    // For each metric, the first stage that may read it and the first stage that may write it.
+    // For each metric, `readable` has the earliest stage in which a later rule may read it, and `writable` has the
+    // earliest stage in which a later rule may write it.
     let mut readable: HashMap<&str, usize> = HashMap::new();
     let mut writable: HashMap<String, usize> = HashMap::new();
     let mut all_readable = 0;
@@ -109,8 +111,8 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
     planned
 }
 
-/// Whether a rule may read one of [`ALERT_METRICS`]. The query of a template counts only if the template names the
-/// metric, because otherwise any `query` in a group would make its notifications wait for storage.
+/// Whether a rule may read one of [`ALERT_METRICS`]. A `query` in a template counts only if the template names the
+/// metric. Otherwise any `query` in a group would make the group's notifications wait for storage.
 fn may_read_alerts(planned: &Planned, rule: &Rule) -> bool {
     let Ok(Expression::PromQl(query)) = &planned.query else {
         return false;
@@ -156,7 +158,7 @@ pub(crate) fn regex_bytes(group: &RuleGroup) -> usize {
 pub(crate) fn may_call(text: &str, is: fn(&FunctionSpec) -> bool) -> bool {
     FUNCTIONS.iter().filter(|function| is(function)).any(|function| {
         let mut rests = text.split(function.name).skip(1);
-        // A comment may follow the name, and in a template an escaped line break.
+        // In a call, the name is followed by a parenthesis, by a comment, or, in a template, by an escaped line break.
         rests.any(|rest| rest.trim_start().starts_with(['(', '#', '\\']))
     })
 }

@@ -20,8 +20,8 @@ use crate::{Ruler, send};
 
 /// How long a receiver may take to answer a test.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// A read of more bytes than this needs a permit. Its response takes about seven times that much memory, and nothing
-/// else limits how many reads run at once.
+/// The size above which a read needs a permit. A response takes about seven times as much memory as the bytes that were
+/// read, and nothing else limits how many reads run at once.
 const LARGE_BYTES: usize = 64 << 10;
 /// How long a large read waits for its permit.
 const MAX_PERMIT_WAIT: Duration = Duration::from_secs(10);
@@ -29,8 +29,8 @@ const MAX_PERMIT_WAIT: Duration = Duration::from_secs(10);
 /// and each takes seven times the bytes that it reads.
 const LIST_MEMORY_PER_READ_BYTE: u64 = 42;
 
-/// Tells the node's memory budget about a list that is built from `read_bytes`, so that the budget doesn't refuse
-/// writes because of it.
+/// Informs the node's memory budget of a list that is built from `read_bytes`, so that the list's memory doesn't make
+/// the budget refuse writes.
 pub(crate) fn note_list(ruler: &Ruler, read_bytes: usize) {
     if read_bytes > LARGE_BYTES {
         ruler
@@ -40,7 +40,7 @@ pub(crate) fn note_list(ruler: &Ruler, read_bytes: usize) {
     }
 }
 
-/// Handles a request from what this replica has.
+/// Answers a request from this replica's current rows.
 pub(crate) async fn look(
     ruler: &Ruler,
     table: &Table,
@@ -83,8 +83,8 @@ pub(crate) async fn look(
         rows = rows::of_kinds(table, tenant_name, kinds);
     }
     note_list(ruler, read_bytes);
-    // Only `Alerts` needs the compiled matchers of silences. At `i64::MAX` every silence has expired, so none is
-    // compiled.
+    // Only `Alerts` needs the compiled matchers of silences. Other requests load the rows as of the time `i64::MAX`,
+    // when every silence has expired, so no matchers are compiled.
     let now_ms = if *request == RulerRequest::Alerts {
         ruler.clock.now_ms()
     } else {
@@ -96,7 +96,7 @@ pub(crate) async fn look(
     tenant.notifications.limits = ruler.notification_limits(tenant_name);
     let url = ruler.url_of(tenant_name);
     if let RulerRequest::Test { receiver } = request {
-        // A slow receiver must not hold up other reads.
+        // Release the permit first, so that a slow receiver doesn't hold up other reads.
         drop(permit);
         return Ok(RulerResponse::Tested(test(ruler, &tenant, &url, receiver).await?));
     }
@@ -224,7 +224,8 @@ fn loaded_groups(ruler: &Ruler, tenant: &Tenant) -> Vec<LoadedGroup> {
         .collect()
 }
 
-/// Sends a harmless notification to each integration of a receiver, or of whoever is on call for it.
+/// Sends a harmless test notification to each integration of a receiver, or to those of the person who is on call for
+/// that receiver.
 async fn test(
     ruler: &Ruler,
     tenant: &Tenant,

@@ -21,22 +21,22 @@ use crate::logql;
 use crate::plan::{Expression, Planned};
 use crate::transition::changes;
 
-/// A rule's alerts count as large once they take `1 / LARGE_SHARE` of the tenant's memory limit. Their total size is
-/// then extrapolated from the alerts that were built so far.
+/// A rule's alerts count as large once they take `1 / LARGE_SHARE` of the tenant's memory limit. From then on, their
+/// total size is extrapolated from the alerts that were built so far.
 const LARGE_SHARE: usize = 32;
-/// A rule whose alerts take at most this many bytes may exceed its tenant's limit, so that a storm of one rule doesn't
-/// suppress the others.
+/// A rule whose alerts take at most this many bytes may exceed its tenant's limit, so that an alert storm of one rule
+/// doesn't suppress the alerts of other rules.
 const SMALL_BYTES: usize = 16 << 10;
-/// The size of a rule's alerts varies a little, because their texts contain values. So they may grow by
-/// `1 / STEADY_SHARE` of their size even while another tenant has a storm.
+/// A rule's alerts may grow by `1 / STEADY_SHARE` of their size even while another tenant has an alert storm. This is
+/// needed because their texts contain values, so their size varies a little from tick to tick.
 const STEADY_SHARE: usize = 64;
 
-/// The `query` of a template has a result that templates can't use.
+/// The error for a `query` in a template whose result has a type that templates can't use.
 #[derive(Debug, thiserror::Error)]
 #[error("the query gives no vector or scalar")]
 struct NoVector;
 
-/// A rule of a job.
+/// The evaluation of one rule within a job.
 pub(crate) struct RuleStep<'a> {
     pub(crate) version: &'a Version,
     /// The index of the rule in its group.
@@ -44,7 +44,7 @@ pub(crate) struct RuleStep<'a> {
     pub(crate) planned: &'a Planned,
     pub(crate) query: &'a Expression,
     pub(crate) tick_ms: i64,
-    /// The previous tick, if it has to be replayed to find the series that need a stale marker.
+    /// The previous tick, if its query has to be run again to find the series that need a stale marker.
     pub(crate) replay_ms: Option<i64>,
     pub(crate) may_be_repeat: bool,
     pub(crate) done: &'a mut RuleOutcome,
@@ -64,7 +64,8 @@ impl RuleStep<'_> {
     }
 }
 
-/// What rules need besides their responses. Templates can run further queries.
+/// What the evaluation of a rule needs besides the response to its query, such as a way for templates to run further
+/// queries.
 pub(crate) struct StepContext<'a> {
     pub(crate) queries: &'a dyn RuleQueries,
     pub(crate) lines: &'a dyn LineApi,
@@ -202,8 +203,8 @@ impl StepContext<'_> {
     }
 }
 
-/// The samples of a tick, preceded by stale markers for the series that were `written` at the previous tick and are
-/// absent now.
+/// Returns the samples of a tick. They are preceded by stale markers for the series that were `written` at the previous
+/// tick and are absent now.
 fn with_stale_markers(samples: Vec<RuleResult>, written: &mut Written, time_ms: i64) -> Vec<Sample> {
     let mut all = Vec::new();
     let series = || samples.iter().map(|sample| &sample.labels);
@@ -217,7 +218,8 @@ fn with_stale_markers(samples: Vec<RuleResult>, written: &mut Written, time_ms: 
     all
 }
 
-/// The size of a rule's alerts for `alerting.max_alerts_bytes`. Each alert is stored with the link to its expression.
+/// Returns the size of a rule's alerts, as it is counted for `alerting.max_alerts_bytes`. It includes `link_bytes` for
+/// each alert, because each is stored with the link to its expression.
 pub(crate) fn bytes_of(alerts: &[ActiveAlert], link_bytes: usize) -> usize {
     alerts.iter().map(|alert| alert.bytes() + link_bytes).sum()
 }

@@ -38,7 +38,7 @@ const LARGE_RESPONSES: QueueOptions = QueueOptions {
     ..QueueOptions::new("alert_lists", "large lists of rules and alerts")
 };
 
-/// Settings and bounds.
+/// The ruler's settings and limits.
 #[derive(Debug, Clone)]
 pub struct RulerOptions {
     /// The external URL of the web UI. Tenants other than the default one are below `/tenants/`.
@@ -83,10 +83,10 @@ pub struct Ruler {
     pub(crate) view: Arc<CurrentView>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) options: RulerOptions,
-    /// `None` while this node holds no replica.
+    /// This node's replica of the rules group, or `None` while it has none.
     pub(crate) replica: Mutex<Option<LocalReplica>>,
     pub(crate) calls: mpsc::Sender<Call>,
-    /// The other end of `calls`, until [`Ruler::run`] takes it.
+    /// The receiving end of `calls`, until [`Ruler::run`] takes it.
     pub(crate) inbox: Mutex<Option<mpsc::Receiver<Call>>>,
     /// Where changes of dashboards go while this node leads.
     pub(crate) dashboard_inbox: Mutex<Option<mpsc::Sender<DashboardCall>>>,
@@ -194,8 +194,8 @@ impl Ruler {
         if tenant == DEFAULT_TENANT {
             return self.options.external_url.clone();
         }
-        // Escape all but letters, digits, `-`, `_` and `.`, because other characters of a tenant's name could end a
-        // link in Markdown.
+        // Escape everything except letters, digits, `-`, `_` and `.`, because other characters in a tenant's name could
+        // end a link in Markdown.
         const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
         let tenant = utf8_percent_encode(tenant, ESCAPED);
         format!("{}/tenants/{tenant}", self.options.external_url).into()
@@ -209,7 +209,8 @@ impl Ruler {
         }
     }
 
-    /// How far the queries and samples of a rule group lie before its ticks.
+    /// Returns a rule group's query offset: how long before each tick its queries are evaluated and its samples are
+    /// stamped.
     pub(crate) fn query_offset_ms(&self, group: &RuleGroup) -> i64 {
         group.query_offset_ms.unwrap_or(match group.language {
             Language::PromQl => self.options.query_offset_ms,

@@ -26,7 +26,8 @@ use crate::{leader, no_majority, record};
 const RETRY: Duration = Duration::from_millis(200);
 
 impl Ruler {
-    /// Leads whenever this node's replica is elected. The replica may leave the node, and another one may come.
+    /// Acts as the leader whenever this node's replica is elected. If the replica is removed from the node, it waits
+    /// for a new one.
     pub fn run(
         self: Arc<Self>,
         queries: Arc<dyn RuleQueries>,
@@ -39,7 +40,7 @@ impl Ruler {
         Box::pin(self.run_over(replicas, queries, lines, recorder, external))
     }
 
-    /// The replicas that this node holds, one after another.
+    /// Returns a stream of the replicas that this node holds over time, one after another.
     pub(crate) fn local_replicas(self: &Arc<Self>) -> BoxStream<'static, LocalReplica> {
         let next = |ruler: Arc<Ruler>| async move { Some((ruler.next_replica().await?, ruler)) };
         stream::unfold(self.clone(), next).boxed()
@@ -92,7 +93,7 @@ impl Ruler {
                 },
                 None => leading.await,
             }
-            // The replica can be erased only when nothing holds it.
+            // Release the replica, because it can't be erased while anything refers to it.
             *self.replica.lock() = None;
         }
     }
@@ -105,7 +106,7 @@ impl Ruler {
         succession: &Mutex<Succession>,
         calls: &mut mpsc::Receiver<Call>,
     ) {
-        // The attempts in a row that failed to confirm the leadership.
+        // The number of consecutive attempts that failed to confirm the leadership.
         let mut failures: u64 = 0;
         loop {
             let Some(term) = log.lead_term() else {

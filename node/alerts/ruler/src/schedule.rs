@@ -16,17 +16,18 @@ use crate::job::{Job, RuleOutcome, Version, Written};
 use crate::plan::may_fit;
 use crate::tenant::{GroupName, Tenant};
 
-/// Missed ticks are evaluated late, as far back as this.
+/// How far back missed ticks are still evaluated.
 const MAX_BEHIND_MS: i64 = 30 * 60_000;
-/// After a longer gap, such as a jump of the clock, no ticks are caught up: they would only delay the current one.
+/// The longest gap after which missed ticks are still evaluated. After a longer gap, such as a jump of the clock, they
+/// are all skipped, because they would only delay the current tick.
 const MAX_GAP_MS: i64 = 24 * 3_600_000;
-/// A group skips ticks once slow evaluations have set it back by this many intervals. Each evaluation counts for at
-/// most one interval, so a failover alone skips none.
+/// The number of intervals by which slow evaluations may delay a group before it skips ticks. Each evaluation adds at
+/// most one interval to that delay, so a single failover causes no skipping.
 const MAX_LOST_INTERVALS: i64 = 3;
-/// Shortest time between two tries of a tick that the cluster couldn't evaluate.
+/// The shortest time between two attempts at a tick that the cluster couldn't evaluate.
 const RETRY_MS: i64 = 250;
-/// Groups are evaluated in one bundle as long as the durations of their last ticks add up to at most this. A slower
-/// group is evaluated alone, so it delays no other group.
+/// The maximum total duration of the groups in one bundle, judging by their last ticks. A group that takes longer than
+/// this is evaluated alone, so that it delays no other group.
 const BUNDLE_US: u64 = 250_000;
 /// A group whose last tick took longer than this counts as slow. A slow LogQL group needs an additional slot (see
 /// `slots.rs`).
@@ -46,7 +47,7 @@ struct Scheduled {
     lost_ms: i64,
     /// When the tick is retried, if the cluster couldn't respond.
     retry_at_ms: Option<i64>,
-    /// When the cluster first couldn't answer this tick.
+    /// When the first attempt at this tick failed because the cluster couldn't respond.
     postponed_since_ms: Option<i64>,
     is_suspended: bool,
     /// Whether this leader has completed an evaluation of the group.
@@ -115,7 +116,7 @@ impl Drop for Scheduled {
 /// The state that a new version of a rule group takes over from the previous version.
 #[derive(Default)]
 pub(crate) struct Carried {
-    /// What each rule wrote last, where that is known.
+    /// The series that each rule wrote last, if they are known.
     pub(crate) written: Vec<Option<Written>>,
     /// The tick that was being evaluated or was postponed. Some of its samples may be stored.
     pub(crate) begun_tick_ms: Option<i64>,
@@ -189,13 +190,14 @@ impl Schedule {
         self.0.values().filter_map(Scheduled::due_ms).min()
     }
 
-    /// Whether a group has yet to evaluate a tick up to this time.
+    /// Whether a group still has to evaluate a tick that is at or before `time_ms`.
     pub(crate) fn is_behind(&self, name: &GroupName, time_ms: i64) -> bool {
         let group = self.0.get(name);
         group.is_some_and(|group| !group.is_suspended && group.next_tick_ms <= time_ms)
     }
 
-    /// Returns the groups that are due, in bundles. Each is busy until it is [`Schedule::done`] or postponed.
+    /// Returns the groups that are due, in bundles. Each of these groups counts as busy until [`Schedule::done`] is
+    /// called for it or it is postponed.
     pub(crate) fn take_due(
         &mut self,
         ruler: &Ruler,
@@ -210,7 +212,7 @@ impl Schedule {
             if group.due_ms().is_none_or(|due_ms| due_ms > now_ms) {
                 continue;
             }
-            // The newest tick is never left out, however long the interval is.
+            // Skip the ticks that are too old. The newest tick is never skipped, however long the interval is.
             let has_jumped = now_ms.saturating_sub(group.next_tick_ms) > MAX_GAP_MS;
             let behind_ms = if has_jumped { 0 } else { MAX_BEHIND_MS };
             let oldest_ms = now_ms - behind_ms.max(group.version.interval_ms);
@@ -224,9 +226,9 @@ impl Schedule {
                 .into_iter()
                 .flat_map(|progress| &progress.rules);
             let took_us: u64 = last.map(|(_, took_us)| took_us).sum();
-            // These groups are evaluated alone. A new group may be slow, and a group that failed may need a shard that
-            // the others don't. A scan of lines is slow whenever many lines arrive, and a read of the archive is slow
-            // whenever the store hangs.
+            // These groups are evaluated alone, so that they can't hold up other groups. A new group may be slow, and a
+            // group that failed may need a shard that the others don't need. A scan of lines is slow whenever many
+            // lines arrive, and a read of the archive is slow whenever the store hangs.
             if job.last_tick_ms.is_none()
                 || group.retry_at_ms.is_some()
                 || took_us > BUNDLE_US
@@ -265,7 +267,7 @@ impl Schedule {
         let lost_ms = (now_ms - group.began_ms - interval_ms).min(interval_ms);
         group.lost_ms = (group.lost_ms + lost_ms).clamp(0, max_lost_ms);
         let falls_behind = group.lost_ms == max_lost_ms && !mutant!("slow_ticks_never_skipped");
-        // Without skipping ticks, the group would never catch up, and its alerts would come later and later.
+        // Skip ticks, because otherwise the group would never catch up, and its alerts would come later and later.
         if falls_behind || took >= Duration::from_millis(interval_ms.unsigned_abs()) {
             let missed = group.skip_to(now_ms - interval_ms);
             ruler.metrics.missed_ticks.inc_by(missed);

@@ -9,12 +9,12 @@ use quorate_runtime::{Bound, FairQueue, Permit, QueueError, QueueOptions, Reserv
 use crate::job::Job;
 
 /// The evaluation slots. Each tenant has one slot of each kind to itself, and the remaining slots are shared. The
-/// number of waiting evaluations needs no limit, because each rule group has at most one.
+/// number of waiting evaluations needs no limit, because each rule group has at most one waiting evaluation.
 pub(crate) struct Slots {
     promql: FairQueue,
     logql: FairQueue,
-    /// A slow or new LogQL group needs a slot here in addition to its `logql` slot. So such groups leave half of the
-    /// `logql` slots to quick groups.
+    /// The additional slots that a slow or new LogQL group needs besides its `logql` slot. They limit such groups to
+    /// half of the `logql` slots, which leaves the other half to quick groups.
     slow_logql: FairQueue,
     /// The slots for PromQL groups that read the archive, kept apart because such a group holds its slot for as long as
     /// the store hangs.
@@ -67,7 +67,8 @@ impl Slots {
         ]
     }
 
-    /// Waits for the slot of a bundle. A group with LogQL, or one that reads the archive or fits series, is alone in its bundle.
+    /// Waits for the slots that a bundle needs. A bundle has only one group if that group uses LogQL, reads the archive
+    /// or fits baselines.
     pub(crate) async fn acquire(&self, tenant: &str, jobs: &[Job]) -> Result<Vec<Permit>, QueueError> {
         let queues = match jobs {
             _ if mutant!("logql_rules_share_slots") => vec![&self.promql],

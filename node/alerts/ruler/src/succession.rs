@@ -1,4 +1,4 @@
-//! Who has led the rules group lately, and so may still be sending notifications.
+//! Tracks which nodes have recently led the rules group, and so may still be sending notifications.
 
 use std::collections::HashMap;
 
@@ -7,11 +7,13 @@ use tokio::time::Instant;
 use crate::backend::Election;
 use crate::group::LEASE;
 
-/// The elections that one replica has seen. A term has at most one leader, and a leader can't be confirmed once a later
-/// leader is elected. So a lease ends at most [`LEASE`] after the next election, however many elections follow.
+/// The elections that one replica has seen.
+///
+/// A term has at most one leader, and a leader can't renew its lease once a later leader is elected. So a leader's
+/// lease ends at most [`LEASE`] after the election that replaced it, however many elections follow.
 pub(crate) struct Succession {
     last: Option<Election>,
-    /// The end of the last term whose leader this replica doesn't know. Until this time, any node may have been the
+    /// The time at which the last term with an unknown leader ended. Until this time, any node may have been the
     /// leader.
     unknown_until: Instant,
     /// When each known leader was last replaced.

@@ -1,4 +1,4 @@
-//! All that the rules group knows of a tenant.
+//! The complete state of one tenant in the rules group.
 
 use std::sync::{Arc, LazyLock};
 
@@ -31,7 +31,7 @@ pub(crate) struct Progress {
     pub(crate) rules: Vec<(String, u64)>,
 }
 
-/// All that belongs to a tenant.
+/// The complete state of one tenant.
 #[derive(Debug, Clone)]
 pub(crate) struct Tenant {
     pub(crate) rules: Rows<GroupName, RuleGroup>,
@@ -41,7 +41,8 @@ pub(crate) struct Tenant {
     /// For each group, how many evaluations in a row were started and never finished.
     pub(crate) unfinished: Rows<GroupName, u32>,
     pub(crate) source: Rows<(), NotifySource>,
-    /// A random number for the revision of `source`. There is none until `source` changes at format level 7.
+    /// The random number that is hashed into the revision of `source`. It is first set when `source` changes at format
+    /// level 7 or later.
     pub(crate) source_nonce: Rows<(), u64>,
     /// The texts of the fragments that are added to `source`, by name.
     pub(crate) fragments: Rows<String, String>,
@@ -106,8 +107,8 @@ impl Tenant {
                     set_back(&mut alert.active_at_ms);
                     set_back(&mut alert.fired_at_ms);
                     set_back(&mut alert.keep_firing_since_ms);
-                    // Keep the time that a firing alert has waited. If that fell below its `for`, the alert would be
-                    // pending again.
+                    // Preserve how long a firing alert was pending. If that duration fell below its `for`, the alert
+                    // would become pending again.
                     if alert.state == AlertState::Firing {
                         alert.active_at_ms = alert.fired_at_ms - waited_ms;
                     }
@@ -131,11 +132,11 @@ pub(crate) fn config_bytes(
         .chain(source.map(|source| &source.text))
         .map(String::len)
         .sum();
-    // The leader has each text as a row and as a value.
+    // The leader holds each text twice: as a row and as a value.
     config.memory_bytes() + 2 * text_bytes
 }
 
-/// Parses the stored configuration that is to be in force.
+/// Parses the stored configuration, so that it can be made the active one.
 pub(crate) fn read_config(
     source: Option<&NotifySource>,
     fragments: &Rows<String, String>,
@@ -146,7 +147,8 @@ pub(crate) fn read_config(
     let (text, files) = source.map(|source| (&*source.text, &*source.templates)).unzip();
     match NotifyConfig::read_with_fragments(text, files.unwrap_or_default(), &listed(fragments)) {
         Ok(config) => Arc::new(config),
-        // The configuration was checked when it was stored, but perhaps by a newer version.
+        // The configuration was validated when it was stored, but it can still fail here if a newer version validated
+        // it.
         Err(diagnostics) => {
             let error = diagnostics.first().map(ToString::to_string).unwrap_or_default();
             tracing::error!(

@@ -68,8 +68,7 @@ impl Mechanism {
             }
         };
         let mut reply = session.command(&last).await?;
-        // Some servers echo a command that they refuse, so the credentials that were sent have to be removed from the
-        // error.
+        // Some servers echo a command that they refuse, so the credentials that were sent are masked in the reply.
         let sent = last.rsplit(' ').next().unwrap_or(&last);
         for line in &mut reply.lines {
             *line = line.replace(sent, "<secret>");

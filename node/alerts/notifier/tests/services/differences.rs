@@ -111,7 +111,7 @@ pub(crate) const DIFFERENCES: &[Difference] = &[
         remove: |pair| {
             pair.theirs["body"] = std::mem::replace(&mut pair.theirs["query"], json!({}));
             pair.theirs["content_type"] = "application/x-www-form-urlencoded".into();
-            // Alertmanager 0.34 sends this key, but 0.25 doesn't.
+            // Only Alertmanager 0.34 sends this key, so it is added to the request of 0.25.
             pair.theirs["body"]["device"] = "".into();
         },
     },

@@ -23,16 +23,16 @@ impl Worker {
     }
 
     pub(super) fn count_alerts(&self) {
-        // The larger sum counts, because a firing alert of a rule is in both the evaluations and the notifications,
-        // which share its texts.
+        // Charge the larger of the two sizes, not their sum. A firing alert of a rule is in both the evaluations and
+        // the notifications, but they share its texts.
         let of_rules = self.evaluations.active_bytes;
         self.accounts
             .alerts
             .set_used(of_rules.max(self.tenant.notifications.bytes()));
     }
 
-    /// Reserves the memory for routing the loaded alerts. Alerts that a receiver already knows of get their memory even
-    /// if that exceeds the limit.
+    /// Reserves the memory for routing the alerts that were loaded. Alerts of which a receiver was already notified get
+    /// their memory even if that exceeds the limit.
     pub(super) fn reserve_routing(&mut self) {
         let share_bytes = self.accounts.notifications.limit_bytes();
         let routed_bytes = self

@@ -1,4 +1,5 @@
-//! Measures what a tenant holds, for the [pools](crate::pools) that all tenants share.
+//! Measures the memory that a tenant holds, so that it can be charged to the [pools](crate::pools) that all tenants
+//! share.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,14 +12,16 @@ use crate::pools::{Account, Kind};
 use crate::ruler::Ruler;
 use crate::tenant::{GroupName, Tenant};
 
-/// The leader holds a rule group four times: as a row, as a value, in its schedule and in parsed form.
+/// The leader's memory for each byte of a rule group. It holds a group four times: as a row, as a value, in its
+/// schedule and in parsed form.
 const MEMORY_PER_RULE_BYTE: usize = 4;
 /// The approximate memory of a rule besides its texts: its plan, its progress and its last error.
 const RULE_BYTES: usize = 2 << 10;
 /// The approximate memory of a silence or an override besides its texts.
 pub(super) const ENTRY_BYTES: usize = 512;
 
-/// The accounts of a tenant. The account for dashboards isn't here, because it belongs to the task that changes them.
+/// A tenant's accounts in the memory pools. The account for dashboards isn't here, because it belongs to the task that
+/// changes dashboards.
 pub(super) struct Accounts {
     pub(super) rules: Account,
     /// The account in which evaluations reserve memory for their new alerts.
@@ -26,7 +29,7 @@ pub(super) struct Accounts {
     pub(super) notifications: Account,
     pub(super) history: Account,
     pub(super) silences: Account,
-    /// The memory of each rule group. It is kept here because measuring it needs the parser.
+    /// The memory of each rule group. It is cached here because measuring it requires parsing the group.
     group_bytes: HashMap<GroupName, usize>,
     /// The sum of `group_bytes`.
     pub(super) rule_bytes: usize,
@@ -35,7 +38,8 @@ pub(super) struct Accounts {
 }
 
 impl Accounts {
-    /// Opens the accounts of a tenant that was loaded. All that it has stored counts, whatever its limits.
+    /// Opens the accounts of a tenant that was loaded. Everything that the tenant has stored is charged, even if that
+    /// exceeds its limits.
     pub(super) fn open(ruler: &Ruler, name: &Arc<str>, tenant: &Tenant) -> Accounts {
         let account = |kind| ruler.pools.account(kind, name);
         let mut accounts = Accounts {
@@ -58,7 +62,7 @@ impl Accounts {
         self.group_bytes.get(name).copied().unwrap_or_default()
     }
 
-    /// Records the memory of a rule group, or with `None` that it is deleted.
+    /// Records the memory of a rule group. `None` means that the group was deleted.
     pub(super) fn set_group(&mut self, name: &GroupName, bytes: Option<usize>) {
         self.rule_bytes = self.rule_bytes - self.group_bytes(name) + bytes.unwrap_or_default();
         match bytes {

@@ -1,4 +1,4 @@
-//! Acknowledges alerts, and takes that back.
+//! Acknowledges alerts, and removes acknowledgements.
 
 use quorate_alerting::notify::{Alert, SilenceMatcher, all_match};
 use quorate_api::ApiError;
@@ -33,7 +33,8 @@ impl Worker {
         let is_wanted = |alert: &Alert| {
             let is_selected = if alerts.fingerprints.is_empty() {
                 // An alert that is expected to fire, such as Watchdog, can be acknowledged only by its fingerprint, not
-                // by matchers. It never resolves, so an acknowledgement would stop its heartbeats for ever.
+                // by matchers. Such an alert never resolves, so an accidental acknowledgement would stop its heartbeat
+                // notifications for ever.
                 comment.is_none() || Severity::of(&alert.labels) != Severity::Expected
             } else {
                 alerts.fingerprints.contains(&alert.fingerprint())
@@ -61,8 +62,8 @@ impl Worker {
         Ok(RulerResponse::Acknowledged { matched, changed })
     }
 
-    /// Fails if storing the comment with each alert would exceed the tenant's limit. Only a comment can be refused:
-    /// without one, an alert can always be acknowledged.
+    /// Fails if storing the comment with each alert would exceed the tenant's memory limit. An acknowledgement without
+    /// a comment is never refused.
     fn check_comment(&self, alerts: &[Labels], comment: &str) -> Result<(), ApiError> {
         let notifications = &self.tenant.notifications;
         let known = |labels| {

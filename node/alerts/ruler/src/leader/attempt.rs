@@ -21,10 +21,11 @@ use crate::send::once;
 
 /// How long it may take to find out whether this node still leads.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
-/// Without a `timeout`, an attempt may take `group_interval`, as in Alertmanager, but within these bounds.
+/// The lower and upper bound of an attempt's timeout. They apply if the integration has no `timeout`, in which case
+/// `group_interval` is used, as in Alertmanager.
 const ATTEMPT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 
-/// The right to send a notification from this node.
+/// A guard that marks a notification as being sent by this node, so that it isn't sent twice at once.
 pub(super) struct SendGuard {
     ruler: Arc<Ruler>,
     /// The tenant, and the id of the notification.
@@ -32,8 +33,8 @@ pub(super) struct SendGuard {
 }
 
 impl SendGuard {
-    /// Takes the guard, or returns `None` if this node is sending the notification already, perhaps from before its
-    /// worker restarted.
+    /// Takes the guard, or returns `None` if this node is already sending the notification. That attempt may have begun
+    /// before the tenant's worker restarted.
     pub(super) fn take(ruler: &Arc<Ruler>, tenant: &Arc<str>, id: &str) -> Option<SendGuard> {
         let key = (tenant.clone(), id.to_owned());
         let is_free = ruler.sending.lock().insert(key.clone());
@@ -60,12 +61,13 @@ pub(super) struct Sending {
     pub(super) config: Arc<NotifyConfig>,
     pub(super) notification: Notification,
     /// Cancelled when an acknowledgement or an override makes the notification unnecessary. For an escalation, it is
-    /// also cancelled when the worker ends, because no acknowledgement could reach it after that.
+    /// also cancelled when the worker ends, because after that no acknowledgement could cancel it.
     pub(super) needless: CancellationToken,
 }
 
-/// Starts the attempts. Their guards are taken before the leadership is confirmed. So a new leader that asks this node
-/// either sees a guard and waits, or sees none, and then any later confirmation here fails.
+/// Starts the attempts. Their guards are taken before the leadership is confirmed, which prevents a race with a new
+/// leader that asks whether this node is sending. If the new leader sees a guard, it waits. If it sees none, any later
+/// confirmation of this node's leadership fails.
 pub(super) fn begin_all(
     leadership: &Arc<Leadership>,
     attempts: Vec<Sending>,
@@ -87,7 +89,7 @@ pub(super) fn begin_all(
     }
 }
 
-/// Confirms the leadership, and returns a moment at which this node is sure to have led.
+/// Confirms the leadership, and returns a moment at which this node was certainly the leader.
 async fn confirm(leadership: &Leadership) -> Option<Instant> {
     let began = Instant::now();
     let is_current = leadership.log.catch_up(CONFIRM_TIMEOUT).await.is_ok();
@@ -134,7 +136,8 @@ impl Sending {
                 .fill_in(tenant, &self.notification, &ruler.metrics)
                 .await;
             let notification = diagnosed.as_ref().unwrap_or(&self.notification);
-            // The confirmation of the lead and a diagnosis take time, in which somebody may have acknowledged.
+            // Check for a cancellation here, because somebody may have acknowledged the alert while the leadership was
+            // being confirmed or the diagnosis was computed.
             if self.needless.is_cancelled() {
                 return None;
             }
@@ -165,7 +168,7 @@ impl Sending {
             failure: None,
         };
         let (noted, committed) = oneshot::channel();
-        // If the worker has ended, `noted` is dropped.
+        // If the worker has ended, the send fails and `noted` is dropped. That makes `committed` fail below.
         let _ = results.send(AttemptResult {
             ticket,
             outcome,

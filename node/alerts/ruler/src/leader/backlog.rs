@@ -1,7 +1,8 @@
-//! The alert changes that rules have produced and that wait to be routed. They are routed a slice at a time.
+//! The backlog: alert changes that rules have produced and that wait to be routed. They are routed in slices of limited
+//! size.
 //!
-//! The backlog is in memory only. The alerts of the rules are stored, so a new leader compares them with those of the
-//! notifications and routes the difference.
+//! The backlog is only in memory. The alerts of the rules are stored, so a new leader can compare them with the alerts
+//! in the notification state, and route the difference.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -21,14 +22,14 @@ pub(super) struct Batch {
 pub(super) struct Backlog {
     pub(super) batches: VecDeque<Batch>,
     pub(super) len: usize,
-    /// The alerts of rules that the notification state had when reconciliation (`Worker::reconcile`) began. At its end,
-    /// those that no rule fires any more are resolved.
+    /// The alerts of rules that were in the notification state when reconciliation (`Worker::reconcile`) began. When
+    /// reconciliation ends, each of them is resolved unless some rule still fires it.
     pub(super) unconfirmed: Vec<Labels>,
     pub(super) is_reconciling: bool,
     /// Whether only a part of an evaluation's alerts has been routed.
     pub(super) is_within_batch: bool,
-    /// How many alerts of rules fire under each set of labels. Several rules can produce the same labels, and so can
-    /// relabelling.
+    /// For each label set, the number of firing rule alerts that have it. There can be more than one, because several
+    /// rules can produce the same labels, and relabelling can make different labels equal.
     pub(super) sources: HashMap<Labels, u32>,
 }
 
@@ -48,7 +49,7 @@ impl Backlog {
         }
     }
 
-    /// Counts a transition, and returns whether an alert with these labels fires afterwards.
+    /// Updates `sources` for a transition, and returns whether any alert with these labels still fires afterwards.
     pub(super) fn count(&mut self, labels: &Labels, transition: Transition) -> bool {
         match (transition, self.sources.get_mut(labels)) {
             (Transition::Fired, Some(sources)) => *sources += 1,

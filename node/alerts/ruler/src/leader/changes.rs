@@ -21,10 +21,10 @@ use crate::message::Message;
 use crate::rows::Formats;
 use crate::tenant::{GroupName, Progress, config_bytes, read_config};
 
-/// The most bytes that the stored rules of a tenant may take, however large the memory budget is, because they are
-/// committed at once.
+/// The maximum size of a tenant's stored rules, regardless of the memory budget. It is needed because all of them may
+/// be committed in one change.
 const MAX_RULES_BYTES: usize = 64 << 20;
-/// A change of at most this many alerts is small enough to run on the runtime's worker thread.
+/// The largest number of alerts in a change that is still small enough to run on the runtime's worker thread.
 const FEW: usize = 100;
 
 /// The groups that a change affects, each with its new content, or with `None` if it is deleted.
@@ -38,8 +38,8 @@ pub(super) fn too_large<T: Into<String>>(what: T) -> ApiError {
     ApiError::new(ErrorCode::TooLarge, what)
 }
 
-/// Fails unless a precondition holds. Only the leader's check counts, because no other change can come between it and
-/// the change itself.
+/// Fails unless a precondition holds. Only the leader's check is authoritative, because on the leader no other change
+/// can come between the check and the change.
 pub(super) fn check(
     precondition: &Precondition,
     object: impl std::fmt::Display,
@@ -63,8 +63,8 @@ impl Worker {
             } => self.with_notifications(|notifications, context| {
                 notifications.delivered(&intent, attempts, DeliveryDetails::default(), context);
             }),
-            // A node of an earlier release also reports failed attempts. They are ignored, because the intent is still
-            // open here and will be sent.
+            // A node of an earlier release also reports failed attempts. Such reports are ignored, because the
+            // notification is still pending here and will be sent.
             Message::Outcome { .. } => {}
             Message::Survived { groups, .. } => groups.iter().for_each(|name| self.survived(name)),
             Message::IsQuiet | Message::Packed { .. } => return Err(not_a_change()),
@@ -132,8 +132,8 @@ impl Worker {
         })
     }
 
-    /// Protects the stored groups whose language is not in `languages`. Their deletions are left out, and replacing one
-    /// by a group in another language is refused.
+    /// Protects the stored groups whose language is not in `languages`. A deletion of such a group is dropped from the
+    /// change. Replacing it by a group in another language is an error.
     fn without_other_languages(
         &self,
         languages: &[Language],
@@ -206,7 +206,7 @@ impl Worker {
         Ok(groups)
     }
 
-    /// Fails for a value that is too large to be stored before the upgrade is finalised.
+    /// Fails if a value is too large for the formats that are allowed before the upgrade is finalised.
     pub(super) fn check_storable(&self, what: &str, value: &impl serde::Serialize) -> Result<(), ApiError> {
         /// An allowance for the key of the row, which has the tenant and a name.
         const KEY_BYTES: usize = 512;
@@ -239,7 +239,7 @@ impl Worker {
     }
 
     fn put_rules(&mut self, mut groups: NewGroups) -> Result<RulerResponse, ApiError> {
-        // An unchanged group keeps its schedule.
+        // Leave unchanged groups out, so that they keep their schedule.
         groups.retain(|name, group| group.as_ref() != self.tenant.rules.get(name));
         self.check_rules(&groups)?;
         self.account_for_rules(&groups)?;
@@ -302,7 +302,7 @@ impl Worker {
             (after > limit.max(before)).then_some(after)
         };
         let max_rules = self.leadership.ruler.options.max_rules;
-        // A group without rules counts as one, because it still has ticks.
+        // A group without rules counts as one rule, because it is still scheduled.
         if let Some(rules) = exceeds(|(_, group)| group.rules.len().max(1), max_rules) {
             return Err(refuse(format!(
                 "there would be {rules} rules, more than {max_rules} (alerting.max_rules)"
@@ -317,8 +317,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Stores posted alerts. If the request exceeds a limit, its known alerts are still updated, because otherwise they
-    /// would time out and resolve.
+    /// Stores posted alerts. If the request exceeds a limit, those of its alerts that are already known are still
+    /// updated, because otherwise they would time out and resolve.
     fn put_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<RulerResponse, ApiError> {
         let checked = self.check_alerts(&alerts);
         if checked.is_err() {
@@ -340,8 +340,8 @@ impl Worker {
         checked.map(|()| RulerResponse::Done)
     }
 
-    /// Checks posted alerts against the limits. Only what is new counts, so that a sender at the limit can repeat and
-    /// resolve its alerts.
+    /// Checks posted alerts against the limits. Only new alerts and growth count, so that a sender at the limit can
+    /// still repeat and resolve its alerts.
     fn check_alerts(&self, alerts: &[Alert]) -> Result<(), ApiError> {
         let options = &self.leadership.ruler.options;
         let notifications = &self.tenant.notifications;
@@ -385,9 +385,9 @@ impl Worker {
         })
     }
 
-    /// Refuses to replace a configuration that the web UI maintains. What was written in the browser may exist nowhere
-    /// else, so a file replaces it only if the request names its revision. An empty text, which deletes it, is not
-    /// refused.
+    /// Refuses to replace a configuration that is maintained in the web UI, unless the request names its revision. Such
+    /// a configuration may exist nowhere else, so a file must not overwrite it by accident. An empty text, which
+    /// deletes the configuration, is not refused.
     fn spare_web_ui(&self, new: &NotifySource) -> Result<(), ApiError> {
         let stored = self.tenant.source.get(&());
         let is_lost = stored.is_some_and(|stored| is_of_web_ui(&stored.text) && stored != new);
@@ -413,8 +413,8 @@ impl Worker {
         if source.as_ref() == self.tenant.source.get(&()) {
             return Ok(RulerResponse::Done);
         }
-        // A node of the previous release may still become the leader. If it couldn't read this configuration, it would
-        // notify nobody.
+        // Refuse a configuration that the previous release can't read. A node of that release may still become the
+        // leader, and would then notify nobody.
         if self.leadership.log.formats() == Formats::Level3
             && let Some(source) = &source
             && let Some(feature) = newer_feature(&source.text, &source.templates)
@@ -452,7 +452,7 @@ impl Worker {
         Ok(RulerResponse::Done)
     }
 
-    /// Puts `config` in force, which is the parsed form of the tenant's rows.
+    /// Makes `config` the active configuration. It must be the parsed form of the tenant's rows.
     pub(super) fn reconfigure(&mut self, config: Arc<NotifyConfig>) {
         let old = std::mem::replace(&mut self.tenant.config, config);
         self.accounts.config_bytes = self.tenant.config_bytes();

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::backend::Log;
 use crate::rows::Formats;
 
-/// A part has at most the size of the largest Raft entry divided by this.
+/// The maximum size of a part is the maximum size of a Raft entry divided by this.
 const PARTS_OF_ENTRY: usize = 8;
 /// The bytes that an entry needs besides its rows.
 const FRAME_BYTES: usize = 64;
@@ -43,8 +43,9 @@ pub(super) struct Committer {
 }
 
 impl Committer {
-    /// Returns a committer, and a future that proposes its entries until one fails. `number` is the current number of
-    /// the table's state. Each entry names the number that it expects, and fails if the table has another.
+    /// Returns a committer, and a future that proposes its entries until one fails. `number` is the current version
+    /// number of the table's state. Each entry names the version that it expects, and fails if the table has a
+    /// different one.
     pub(super) fn new(
         log: Arc<dyn Log>,
         number: u64,
@@ -58,7 +59,7 @@ impl Committer {
         (committer, propose_all(log, number, waiting))
     }
 
-    /// The largest row that can be stored at the formats in force.
+    /// Returns the size of the largest row that can be stored at the current format level.
     pub(super) fn max_row_bytes(&self) -> usize {
         match self.log.formats() {
             Formats::Level3 => self.log.max_entry_bytes() - FRAME_BYTES,

@@ -19,14 +19,14 @@ use crate::ruler::Ruler;
 /// The most bytes per second that dashboards add to the log, which is purged only once a minute.
 const MAX_BYTES_PER_SECOND: f64 = (2 << 20) as f64;
 
-/// The accounts of the tenants that have dashboards or annotations.
+/// The memory accounts of the tenants that have dashboards or annotations.
 struct Accounts<'a> {
     ruler: &'a Ruler,
     by_tenant: HashMap<String, Account>,
 }
 
 impl<'a> Accounts<'a> {
-    /// Opens the accounts. All that is stored counts, whatever the limits.
+    /// Opens the accounts. Everything that is stored is charged, even if that exceeds the limits.
     fn open(ruler: &'a Ruler, table: &Table) -> Accounts<'a> {
         let rows = table.state().rows;
         let mut by_tenant = HashMap::new();
@@ -70,7 +70,7 @@ impl<'a> Accounts<'a> {
     }
 }
 
-/// Takes changes until a commit fails.
+/// Receives and commits changes until a commit fails.
 pub(super) async fn commit_changes(leadership: Arc<Leadership>, table: Table) -> Result<(), ApiError> {
     let mut accounts = off_worker(true, || Accounts::open(&leadership.ruler, &table));
     let (inbox, mut calls) = mpsc::channel(MAX_CALLS);

@@ -1,5 +1,6 @@
-//! The `ALERTS` samples of large rules, which are written after their alerts' notifications are sent. Storing that
-//! many series takes seconds of CPU time on every replica, and routing and rendering would have to compete for it.
+//! The `ALERTS` samples of rules with many alerts, which are written only after the alerts' notifications are sent.
+//! Storing so large a number of series takes seconds of CPU time on every replica, which would delay routing and
+//! rendering.
 
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use crate::backend::Sample;
 use crate::record::{AlertSeries, Problem};
 use crate::tenant::GroupName;
 
-/// Once their alerts are routed, samples wait at most this long for notifications, because a receiver may hang.
+/// How long samples wait for the notifications after their alerts are routed. The wait is limited because a receiver
+/// may hang.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
 /// The samples of one evaluation of a rule.
@@ -44,8 +46,8 @@ impl DeferredSamples {
         });
     }
 
-    /// Queues all samples, unless notifications are being sent and [`MAX_WAIT`] hasn't passed yet. The caller has
-    /// routed all alerts.
+    /// Queues all samples for writing, unless notifications are being sent and [`MAX_WAIT`] hasn't passed yet. The
+    /// caller must have routed all alerts.
     pub(super) fn release_unless(&mut self, is_sending: bool) {
         if self.writes.is_empty() {
             return;
@@ -57,7 +59,8 @@ impl DeferredSamples {
         }
     }
 
-    /// Queues the samples of a group that is about to write later ones, so that each series is written in order.
+    /// Queues the deferred samples of a group that is about to write newer samples, so that each series is written in
+    /// order.
     pub(super) fn release_group(&mut self, group: &GroupName) {
         self.release(|write| write.group == *group);
     }

@@ -27,7 +27,7 @@ pub(super) struct Evaluations {
     /// The size of each rule's alerts. `active_bytes` is their sum.
     pub(super) bytes: HashMap<(GroupName, u32), usize>,
     pub(super) active_bytes: usize,
-    /// Whether the metrics for failing rules and suspended groups have to be computed again.
+    /// Whether the metrics of failing rules and suspended groups are out of date.
     pub(super) are_metrics_old: bool,
 }
 

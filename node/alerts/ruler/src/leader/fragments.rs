@@ -20,7 +20,7 @@ fn fragment_bytes(name: &str, text: &str) -> usize {
 }
 
 impl Worker {
-    /// Applies each valid change and refuses the others, so that one fragment can't hold back the rest.
+    /// Applies each valid change and refuses each invalid one, so that one bad fragment can't block the others.
     pub(super) fn change_fragments(
         &mut self,
         mut changes: BTreeMap<String, Option<String>>,

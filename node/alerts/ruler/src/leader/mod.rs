@@ -1,8 +1,9 @@
 //! What the leader of the rules group does: it evaluates rules, decides on notifications, and sends them.
 //!
-//! All state is in the group's table. Each tenant has a [`Worker`], a task that holds the tenant's state in memory,
-//! changes it there, and commits the changes before they have any effect: before a response, and before a notification
-//! is sent. Workers share only the log. If a commit fails, the leader restarts from the table.
+//! All state is in the group's table. Each tenant has a [`Worker`], a task that holds the tenant's state in memory and
+//! changes it there. The worker commits each change before it has any visible effect, such as a response or a
+//! notification. Workers share only the log. If a commit fails, the leader discards its state in memory and reloads it
+//! from the table.
 
 mod accounting;
 mod accounts;
@@ -56,10 +57,12 @@ struct Leadership {
     term: u64,
     evaluator: Evaluator,
     committer: Committer,
-    /// The single permit for evaluating a group whose last evaluations never finished, and so may have crashed a
-    /// process. Such groups run one at a time, so that those which didn't cause the crash are cleared of suspicion.
+    /// The single permit for evaluating a *suspect* group: one whose last evaluations never finished, and which may
+    /// therefore have crashed a process. Suspects run one at a time, so that a further crash is blamed only on the
+    /// group that caused it.
     suspects: Arc<Semaphore>,
-    /// Becomes true once the previous leader can't be sending any more, and has had time to report its deliveries.
+    /// Becomes true once the previous leader can no longer be sending notifications, and has had time to report its
+    /// deliveries.
     handed_over: watch::Sender<bool>,
 }
 
@@ -155,7 +158,7 @@ impl Workers {
         self.inboxes.entry(name.to_owned()).insert_entry(inbox).into_mut()
     }
 
-    /// Hands each call to its tenant's worker, until one of them fails.
+    /// Hands each call to its tenant's worker, until a worker fails.
     async fn serve(&mut self, calls: &mut mpsc::Receiver<Call>) -> Result<(), ApiError> {
         loop {
             let call = tokio::select! {

@@ -8,7 +8,7 @@ use super::attempt::{self, SendGuard, Sending};
 use super::outbox::{AttemptResult, QueuedNotification};
 use super::worker::Worker;
 
-/// The longest `Retry-After` that is obeyed. A wrong header must not keep people from being notified for hours.
+/// The longest `Retry-After` that is obeyed. It is capped so that a wrong header can't delay notifications for hours.
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 
 fn ticket(notifications: &Notifications, id: String, attempts: u32) -> Option<QueuedNotification> {
@@ -37,14 +37,14 @@ impl Worker {
         }
     }
 
-    /// Makes all waiting notifications due at once. This follows a change of the configuration, which may have repaired
-    /// a receiver.
+    /// Makes all waiting notifications due at once. It is called after a change of the configuration, because that may
+    /// have repaired a receiver.
     pub(super) fn requeue_all(&mut self) {
         self.outbox.clear();
         self.enqueue(self.tenant.notifications.open_intents());
     }
 
-    /// Cancels the claimed attempts that an acknowledgement or an override has made needless.
+    /// Cancels the claimed attempts that an acknowledgement or an override has made unnecessary.
     pub(super) fn cancel_needless(&self) {
         self.outbox.cancel(|id| self.is_needless(id));
     }
@@ -96,7 +96,7 @@ impl Worker {
             }
         });
         let attempts = attempts.collect();
-        // This node is still sending these, from before its worker restarted.
+        // This node is still sending these notifications from before its worker restarted, so try them again later.
         for ticket in taken {
             self.outbox.push_later(ticket, context.now_ms);
         }

@@ -12,8 +12,8 @@ use super::changes::refuse;
 use super::worker::Worker;
 
 const MAX_OVERRIDES: usize = 1_000;
-/// How long overrides are kept after their end, unless their room is needed. Calendars show the same period of the
-/// past.
+/// How long overrides are kept after their end, unless they are removed earlier to make room for new ones. Calendars
+/// reach equally far into the past.
 const KEEP_MS: i64 = 31 * DAY_MS;
 
 fn not_found(what: String) -> ApiError {
@@ -41,7 +41,7 @@ impl Worker {
         let overrides = &self.tenant.notifications.overrides;
         wanted.number = overrides.iter().map(|(_, other)| other.number).max().unwrap_or(0) + 1;
         wanted.created_at_ms = now_ms;
-        // An override can't change who was on call in the past.
+        // A new override starts now at the earliest, because it must not change who was on call in the past.
         wanted.starts_at_ms = match overrides.get(&id) {
             Some(known) => known.starts_at_ms,
             None => {

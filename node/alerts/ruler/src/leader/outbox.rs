@@ -1,4 +1,4 @@
-//! In which order and at what pace a tenant's notifications are attempted. Each integration has a queue of its own.
+//! Decides in which order and at what rate a tenant's notifications are attempted. Each integration has its own queue.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -11,12 +11,14 @@ use tokio_util::sync::CancellationToken;
 
 /// The most concurrent attempts to one integration.
 const MAX_OF_QUEUE: usize = 64;
-/// The most concurrent attempts of a tenant, except that each integration can always have one.
+/// The maximum number of concurrent attempts of a tenant. An integration may always run one attempt, even beyond this
+/// limit.
 const MAX_OF_TENANT: usize = 256;
-/// After this many failed attempts in a row, an integration gets one attempt at a time, with a pause in between.
+/// The number of consecutive failures after which an integration counts as down. It then gets only one attempt at a
+/// time, with pauses in between.
 const DOWN_AFTER: u32 = 64;
 const DOWN_PAUSE_MS: i64 = 100;
-/// First and longest wait between two attempts of one notification.
+/// The backoff between two attempts of one notification.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 /// A receiver, and the position of an integration in it.
@@ -53,8 +55,8 @@ impl<const COUNT: usize> Default for Threads<COUNT> {
 
 #[derive(Default)]
 struct Queue {
-    /// The waiting notifications by topic. Topics take turns, so that an alert doesn't wait behind the storm of
-    /// another.
+    /// The waiting notifications by topic. Topics are served round-robin, so that one alert doesn't wait behind a storm
+    /// of another alert.
     by_topic: BTreeMap<String, VecDeque<QueuedNotification>>,
     last_topic: String,
     running: usize,
@@ -90,7 +92,8 @@ pub(super) struct Outbox {
     pub(super) held: Vec<String>,
     pub(super) results: mpsc::UnboundedReceiver<AttemptResult>,
     pub(super) reporter: mpsc::UnboundedSender<AttemptResult>,
-    /// The attempts that are claimed, by the id of their notification. A cancelled one doesn't begin to send.
+    /// The cancellation token of each claimed attempt, by the id of its notification. A cancelled attempt doesn't begin
+    /// to send.
     pub(super) claimed: HashMap<String, CancellationToken>,
     /// Cancelled when the worker ends.
     ended: CancellationToken,
@@ -132,16 +135,17 @@ impl Outbox {
             .push_back(ticket);
     }
 
-    /// Queues a notification again after a wait that doubles with its attempts.
+    /// Queues a notification for a retry, after a wait that doubles with each attempt.
     pub(super) fn push_later(&mut self, ticket: QueuedNotification, now_ms: i64) {
         // There is no jitter, so that a simulated run repeats exactly. The queues limit how many attempts coincide.
         let wait_ms = BACKOFF.ceiling(ticket.attempts).as_millis() as i64;
         self.later.insert((now_ms + wait_ms, ticket));
     }
 
-    /// Registers a claimed attempt, and returns the token that cancels it. An escalation is cancelled when the worker
-    /// ends, because an acknowledgement that the next leader takes couldn't stop it. Other attempts continue, because
-    /// with `on_doubt: drop` the next leader would not repeat them.
+    /// Registers a claimed attempt, and returns the token that cancels it.
+    ///
+    /// An escalation is cancelled when the worker ends, because an acknowledgement that the next leader receives
+    /// couldn't stop it. Other attempts continue, because with `on_doubt: drop` the next leader would not repeat them.
     pub(super) fn token(&mut self, id: &str, is_escalation: bool) -> CancellationToken {
         let token = if is_escalation {
             self.ended.child_token()
@@ -152,14 +156,15 @@ impl Outbox {
         token
     }
 
-    /// Cancels the claimed attempts that are needless, unless they have begun to send (ALR-7).
+    /// Cancels the claimed attempts that have become unnecessary, unless they have already begun to send (ALR-7).
     pub(super) fn cancel(&self, is_needless: impl Fn(&String) -> bool) {
         for (_, attempt) in self.claimed.iter().filter(|(id, _)| is_needless(id)) {
             attempt.cancel();
         }
     }
 
-    /// Forgets all waiting notifications and all that is known of receivers, after the configuration has changed.
+    /// Drops all waiting notifications and the recorded state of all receivers. It is called after the configuration
+    /// has changed.
     pub(super) fn clear(&mut self) {
         self.later.clear();
         self.queues.retain(|_, queue| {
@@ -199,8 +204,8 @@ impl Outbox {
         }
     }
 
-    /// Records the end of an attempt. `is_up` says whether the receiver works, and `pause_until_ms` is the time before
-    /// which it wants no further attempt.
+    /// Records the end of an attempt. `is_up` says whether the receiver works. No further attempt is made to it before
+    /// `pause_until_ms`.
     pub(super) fn ended(
         &mut self,
         integration_id: &IntegrationId,

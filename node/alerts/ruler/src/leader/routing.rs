@@ -10,7 +10,7 @@ use super::worker::Worker;
 use crate::transition::Transition;
 
 impl Worker {
-    /// Starts to reconcile the alerts of the notifications with the firing alerts of the rules.
+    /// Starts to reconcile the alerts in the notification state with the alerts that the rules currently fire.
     pub(super) fn reconcile(&mut self) {
         let now_ms = self.now_ms();
         let tenant = &self.tenant;
@@ -41,8 +41,8 @@ impl Worker {
         group.language.link(&self.url, &rule.expr).into()
     }
 
-    /// Routes up to `max` alerts of the backlog. After the changes come the `unconfirmed` alerts, which are resolved if
-    /// no rule fires them.
+    /// Routes up to `max` alerts of the backlog. It routes the changes first, and then resolves the `unconfirmed`
+    /// alerts that no rule fires any more.
     pub(super) fn route_backlog(&mut self, mut max: usize) {
         while max > 0
             && let Some(mut batch) = self.backlog.batches.pop_front()

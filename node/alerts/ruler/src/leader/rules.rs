@@ -1,4 +1,5 @@
-//! A tenant's rule groups at the leader: their evaluations are started, applied, postponed or suspended.
+//! Manages a tenant's rule groups at the leader. It starts their evaluations, applies the results, and postpones or
+//! suspends groups.
 //!
 //! Enforces ALR-4 and ALR-5.
 
@@ -24,7 +25,7 @@ use crate::transition::{AlertChange, Transition, changes};
 
 /// A group is suspended after this many evaluations in a row during which the leader died.
 const MAX_UNFINISHED: u32 = 3;
-/// For how long a tick may be postponed, as during an election, before its rules show the error.
+/// How long a tick may be postponed, for example during an election, before its rules show the error.
 const QUIET_FOR_MS: i64 = 2_000;
 /// The longest error of a rule, in bytes.
 const MAX_ERROR_BYTES: usize = 2_000;
@@ -34,7 +35,7 @@ const MANY_ALERTS: usize = 500;
 /// Groups that are evaluated together.
 pub(super) struct Bundle {
     jobs: Vec<Job>,
-    /// The permit from `Leadership::suspects`, held by a group that is close to being suspended.
+    /// The permit from `Leadership::suspects`. A bundle holds it if its group is close to being suspended.
     suspect: Option<OwnedSemaphorePermit>,
 }
 
@@ -88,8 +89,8 @@ impl Worker {
         for (name, group) in tenant.rules.iter() {
             let ruler = &self.leadership.ruler;
             let identities = identities(name, group);
-            // The tenant's own Alertmanagers must be notified when alerts that the previous leader sent them are
-            // resolved.
+            // Pass the loaded alerts on to the tenant's own Alertmanagers. The previous leader has sent these alerts to
+            // them, so they must be notified when the alerts resolve.
             for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
                 let generator_url = self.link(group, &group.rules[*at as usize]);
                 self.evaluations
@@ -158,8 +159,9 @@ impl Worker {
             && self.unfinished(&job.version.name) + 1 < MAX_UNFINISHED
     }
 
-    /// Handles a group that may not be bundled. It runs alone if it has one attempt left, or is postponed while another
-    /// such group runs. It is suspended if it has no attempt left, or if this node doesn't evaluate rules.
+    /// Handles a group that may not be bundled with others. The group is suspended if it has no attempt left, or if
+    /// this node doesn't evaluate rules. Otherwise it is on its last attempt, and runs alone. If another such group is
+    /// running, it is postponed.
     fn alone(&mut self, job: Job) -> Option<Bundle> {
         let ruler = self.leadership.ruler.clone();
         let name = &job.version.name;
@@ -202,7 +204,7 @@ impl Worker {
         self.evaluations.are_metrics_old = true;
     }
 
-    /// Starts evaluations, once the record of their start is committed.
+    /// Starts evaluations. The record of their start must already be committed.
     pub(super) fn evaluate(&mut self, bundles: Vec<Bundle>) {
         for Bundle { mut jobs, suspect } in bundles {
             let scope = Scope {
@@ -341,8 +343,9 @@ impl Worker {
         before
     }
 
-    /// Handles a rule group that was added, changed or removed. `old` is its previous version. A rule that has the same
-    /// name and labels keeps its alerts, whatever its new position. The alerts and series of the other old rules end.
+    /// Handles a rule group that was added, changed or removed. `old` is its previous version. A rule that still has
+    /// the same name and labels keeps its alerts, whatever its new position. For all other old rules, the alerts are
+    /// resolved and the series get stale markers.
     pub(super) fn replaced(&mut self, name: &GroupName, old: &RuleGroup) {
         self.evaluations.deferred.release_group(name);
         self.tenant.unfinished.remove(name);
@@ -367,7 +370,7 @@ impl Worker {
                 self.set_active((name.clone(), at), alerts.unwrap_or_default());
                 carried.written.push(written.flatten());
             }
-            // Errors are stored by the position of their rule, which another rule may have now.
+            // Errors are stored by the position of their rule, and that position may now belong to another rule.
             self.tenant.progress.change(name, |progress| {
                 progress.rules.iter_mut().for_each(|rule| rule.0.clear())
             });
@@ -379,7 +382,8 @@ impl Worker {
         } else {
             self.tenant.progress.remove(name);
         }
-        // The stale markers get the next millisecond, because a tick may have written samples for this one.
+        // The stale markers are stamped one millisecond later, because a tick may already have written samples for the
+        // current millisecond.
         let end_ms = self.now_ms() + 1 - self.leadership.ruler.query_offset_ms(old);
         for (identity, (rule, alerts, written)) in left {
             let ends = written

@@ -13,10 +13,10 @@ use super::accounts::ENTRY_BYTES;
 use super::changes::{check, refuse, too_large};
 use super::worker::Worker;
 
-/// How long silences are kept after their end, unless their room is needed.
+/// How long silences are kept after their end, unless they are removed earlier to make room for new ones.
 const KEEP_MS: i64 = 5 * 24 * 3_600_000;
-/// A tenant's ended silences may take at most the pool's size divided by this. So a silence larger than that is
-/// removed, and its memory freed, as soon as it is expired.
+/// A tenant's ended silences may take at most the pool's size divided by this. A silence that is larger than that limit
+/// is removed as soon as it is expired, which frees its memory.
 const POOL_PER_ENDED_BYTE: usize = 64;
 /// How often old silences are looked for.
 const SWEEP_EVERY_MS: i64 = 60_000;
@@ -28,16 +28,17 @@ struct Ended {
     ends_at_ms: i64,
     id: String,
     bytes: usize,
-    /// Whether somebody has expired the silence explicitly, so that it has ended by any clock.
+    /// Whether somebody has expired the silence explicitly. If so, it has ended even if this node's clock is wrong.
     was_expired: bool,
 }
 
-/// Returns the ids of the silences to remove: those that are old, and those that don't fit once the silences before
-/// them in `ended` have used up `room_bytes`.
+/// Returns the ids of the ended silences to remove. A silence is removed if it is old, or if it doesn't fit into
+/// `room_bytes`. Silences that come earlier in `ended` get the room first.
 fn to_forget(ended: Vec<Ended>, removal_ms: i64, mut room_bytes: usize) -> Vec<String> {
     let mut ids = Vec::new();
     for silence in ended {
-        // A clock that is ahead must not remove a silence that is in force (CLK-2).
+        // Compare with the removal time, because a clock that is ahead must not remove a silence that is still active
+        // (CLK-2).
         if silence.ends_at_ms > removal_ms && !silence.was_expired {
             continue;
         }
@@ -78,7 +79,7 @@ impl Worker {
         )
     }
 
-    /// Stores silences from a backup. They keep their ids, so that a second restore finds them.
+    /// Stores silences from a backup. They keep their ids, so that a second restore doesn't duplicate them.
     pub(super) fn restore_silences(
         &mut self,
         mut silences: Vec<RestoredSilence>,
@@ -126,8 +127,8 @@ impl Worker {
         let known = known
             .transpose()?
             .filter(|(_, known)| known.state(now_ms) != SilenceState::Expired);
-        // A silence must keep showing what it has muted. So a change of the matchers expires it and creates a new
-        // silence.
+        // A silence must remain an accurate record of what it has muted. So a change of its matchers expires it and
+        // creates a new silence.
         let id = match known {
             Some((id, known)) if known.matchers == silence.matchers => {
                 if silence.bytes() > known.bytes() {
@@ -192,7 +193,7 @@ impl Worker {
     pub(super) fn sweep_silences_if_due(&mut self) {
         let now_ms = self.now_ms();
         let ruler = &self.leadership.ruler;
-        // A restored cluster keeps all that its backup had until it is resumed.
+        // A restored cluster removes no silences until it is resumed.
         if now_ms.abs_diff(self.silences_swept_ms) < SWEEP_EVERY_MS.unsigned_abs() || ruler.is_quiet() {
             return;
         }
@@ -204,8 +205,9 @@ impl Worker {
         }
     }
 
-    /// Reserves room for `count` more silences and `bytes` more memory. At a limit it removes the oldest ended
-    /// silences, so that only silences in force can block a new one. If that would not be enough, it removes none.
+    /// Reserves room for `count` more silences and `bytes` more memory. If a limit is reached, it removes the oldest
+    /// ended silences, so that only silences that haven't ended can block a new one. If removing them would not free
+    /// enough room, it removes none.
     pub(super) fn make_room(&mut self, count: usize, bytes: usize) -> Result<(), ApiError> {
         let Err(refusal) = self.take_room(count, bytes) else {
             return Ok(());
@@ -243,7 +245,7 @@ impl Worker {
     }
 }
 
-/// A random UUID, since clients expect one.
+/// Returns a new id for a silence. It is a random UUID, because clients expect that format.
 fn new_id() -> String {
     let hex = format!("{:032x}", rand::random::<u128>());
     let parts = [&hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..]];

@@ -1,4 +1,5 @@
-//! The loop of one tenant: it takes its inputs, does a slice of the pending work, commits, and only then acts (ALR-1).
+//! The worker loop of one tenant. Each round takes the inputs, does a slice of the pending work, and commits. Only then
+//! does it respond or send anything (ALR-1).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,15 +24,18 @@ use crate::rows;
 use crate::send::new_id;
 use crate::tenant::Tenant;
 
-/// The most alerts that are routed and flushed between two commits. Silences and other changes come in between.
+/// The maximum number of alerts that are routed and flushed between two commits. Silences and other changes are handled
+/// between such slices.
 const SLICE: usize = 2_000;
-/// A slice that takes longer is followed by a smaller one: routes and silences can make an alert costly.
+/// The target duration of a slice. If a slice takes longer, the next one is smaller, because routes and silences can
+/// make each alert costly.
 const SLICE_TIME: Duration = Duration::from_millis(200);
-/// Work on fewer alerts isn't worth a thread of its own.
+/// The number of alerts below which work isn't worth moving to a separate thread.
 const FEW: usize = 100;
-/// After a takeover, escalations wait at most this long for the rules, so that one that hangs doesn't stop them.
+/// How long escalations wait for the rules to catch up after a takeover. The wait is limited so that a rule that hangs
+/// can't stop escalations.
 const MAX_CATCH_UP_MS: i64 = 60_000;
-/// Shortest and longest sleep.
+/// The shortest and the longest time that the worker sleeps.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
 
 type Reply = Result<RulerResponse, ApiError>;
@@ -49,17 +53,17 @@ pub(super) struct Worker {
     pub(super) backlog: Backlog,
     pub(super) outbox: Outbox,
     pub(super) uncommitted: Uncommitted,
-    /// Responses that are held back until the previous leader has stopped sending. They answer acknowledgements of
-    /// alerts that it may be about to escalate (ALR-7).
+    /// Responses that are held back until the previous leader has stopped sending. They are the responses to
+    /// acknowledgements of alerts that the previous leader may be about to escalate (ALR-7).
     after_handover: Vec<(oneshot::Sender<Reply>, Reply)>,
-    /// The latest clock reading that the state may contain.
+    /// The latest reading of the clock that may have been stored in the state. It is used to detect jumps of the clock.
     latest_ms: i64,
     pub(super) silences_swept_ms: i64,
     /// How many alerts the next slice has.
     slice: usize,
 }
 
-/// What waits for the next commit.
+/// The work that waits for the next commit.
 #[derive(Default)]
 pub(super) struct Uncommitted {
     responses: Vec<(oneshot::Sender<Reply>, Reply)>,
@@ -78,7 +82,7 @@ enum Input {
 }
 
 impl Worker {
-    /// Works for a tenant until a commit fails, or the tenant has nothing left.
+    /// Runs the worker of a tenant until a commit fails, or until the tenant has no state left.
     pub(super) async fn run(
         leadership: Arc<Leadership>,
         name: Arc<str>,
@@ -100,7 +104,7 @@ impl Worker {
             let mut input = worker.wait(&mut calls).await;
             worker.follow_clock()?;
             if input.is_none() && worker.is_unused() {
-                // A caller that races with this retries, and gets a new worker.
+                // A caller whose request races with this exit retries, and then gets a new worker.
                 return Ok(());
             }
             while let Some(next) = input {
@@ -150,8 +154,8 @@ impl Worker {
         Ok(worker)
     }
 
-    /// Whether stored times that lie in the future may be set back to `now_ms`. They may not if only this node's clock
-    /// is behind, because they are then right for the next leader.
+    /// Whether stored times that lie in the future may be set back to `now_ms`. That isn't allowed if only this node's
+    /// clock is behind, because the stored times are then correct, and the next leader needs them.
     fn may_set_back(&self, now_ms: i64) -> bool {
         let view = self.leadership.ruler.view.get();
         self.leadership.ruler.clock.is_trusted()
@@ -159,16 +163,16 @@ impl Worker {
             && !mutant!("ruler_stays_ahead")
     }
 
-    /// Handles a jump of the clock. If it was set back, this fails, so that the leader restarts with new timers
-    /// (CLK-3).
+    /// Handles a jump of the clock. If the clock was set back, it returns an error, so that the leader restarts with
+    /// new timers (CLK-3).
     fn follow_clock(&mut self) -> Result<(), ApiError> {
         let now_ms = self.now_ms();
         if self.latest_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS && self.may_set_back(now_ms) {
             return Err(ApiError::new(ErrorCode::ClockSkew, "the clock was set back"));
         }
         if now_ms.saturating_sub(self.latest_ms) > MAX_CLOCK_LAG_MS {
-            // The clock has jumped ahead. Treat that like a time without a leader, so that an acknowledged alert
-            // doesn't end just because it has timed out.
+            // The clock has jumped ahead. Treat the skipped time like a period without a leader, so that an
+            // acknowledged alert doesn't end just because it seems to have timed out.
             self.tenant.notifications.take_over(now_ms);
         }
         self.latest_ms = self.latest_ms.max(now_ms);
@@ -184,7 +188,7 @@ impl Worker {
         }
     }
 
-    /// Whether the tenant has nothing stored, and nothing under way.
+    /// Whether the tenant has no stored state and no work in progress.
     fn is_unused(&self) -> bool {
         let tenant = &self.tenant;
         let notifications = &self.tenant.notifications;
@@ -279,7 +283,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Returns how many alerts this step may flush, or `None` if the groups have to wait for the backlog.
+    /// Returns how many alerts this step may flush, or `None` if flushing has to wait until the backlog is routed.
     fn alerts_to_flush(&self) -> Option<usize> {
         if self.backlog.is_reconciling {
             return None;
@@ -287,17 +291,18 @@ impl Worker {
         if !self.backlog.is_within_batch {
             return Some(self.slice);
         }
-        // The alerts of one evaluation go out together, because a later one may join the group of an earlier one, or
-        // inhibit it. Where neither can happen, a few are flushed meanwhile: enough to keep a receiver busy, but too
-        // few to slow down the routing, which the tenant's next ticks wait for.
+        // Only part of an evaluation's alerts has been routed. Normally nothing is flushed until all of them are,
+        // because a later alert may join the group of an earlier alert, or inhibit it. If the configuration allows
+        // neither, a few alerts are flushed meanwhile. That is enough to keep a receiver busy, but doesn't slow down
+        // the routing, which the tenant's next ticks wait for.
         self.tenant
             .config
             .notifies_each_alert_alone()
             .then_some(FEW.min(self.slice))
     }
 
-    /// Resumes escalations once the rules with alerts have caught up. They may have missed ticks before the takeover or
-    /// while the cluster was quiet, and an alert may have ended in those ticks.
+    /// Resumes escalations once the rules that have alerts have caught up. Those rules may have missed ticks before the
+    /// takeover, or while a restored cluster wasn't yet resumed, and an alert may have ended in those ticks.
     fn follow_catch_up(&mut self, is_quiet: bool) {
         let now_ms = self.now_ms();
         if is_quiet {
@@ -380,8 +385,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Reconciles after the external labels or the relabelling have changed, because that can change the labels, and so
-    /// the identity, of every alert of a rule.
+    /// Starts a reconciliation if the external labels or the relabelling have changed. Such a change can alter the
+    /// labels of every alert of a rule, and thereby the alert's identity.
     fn follow_labeling(&mut self) {
         let labeling = labeling(&self.leadership, &self.name);
         let address =

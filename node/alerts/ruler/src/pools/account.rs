@@ -1,4 +1,4 @@
-//! What one tenant holds of a pool.
+//! A tenant's account in a memory pool.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -8,15 +8,16 @@ use quorate_proto::ErrorCode;
 
 use super::{Kind, Pool, Sum};
 
-/// Counts what a tenant holds of a pool, and decides whether that may grow.
+/// Counts the memory that a tenant holds in a pool, and decides whether the tenant may have more.
 pub(crate) struct Account {
     pool: Arc<Pool>,
     tenant: Arc<str>,
-    /// A configured limit, which applies however empty the pool is.
+    /// A configured limit, which applies even if the pool has more room.
     max_bytes: usize,
     /// What the tenant holds, without reservations. It changes only while the pool is locked.
     used_bytes: AtomicUsize,
-    /// The part of `used_bytes` that was loaded, or was within the tenant's limit at some time.
+    /// The part of `used_bytes` that the tenant holds legitimately: it was either loaded from storage, or within the
+    /// tenant's limit at some time.
     allowed_bytes: AtomicUsize,
 }
 
@@ -128,16 +129,17 @@ impl Reservation {
         self.grow_within(bytes, |pool, others| max_bytes.min(pool.limit_bytes(others)))
     }
 
-    /// Like `grow_to`, but for a small reservation that the tenant's large ones must not block. The configured limit
-    /// doesn't apply.
+    /// Like `grow_to`, but may exceed the tenant's limit, including the configured one. It is for small reservations,
+    /// which the tenant's large reservations must not block.
     ///
-    /// The bound is the tenant's assured amount, plus the greater of its share of the pool and `allowed_bytes`.
+    /// The bound is the sum of two amounts. One is the tenant's assured amount. The other is the tenant's share of the
+    /// pool or `allowed_bytes`, whichever is greater.
     pub(crate) fn grow_beyond_limit_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, usize::MAX)
     }
 
-    /// Like `grow_beyond_limit_to`, but within the configured limit. It lets a rule's alerts grow slightly, even if
-    /// other tenants have since taken more of the pool.
+    /// Like `grow_beyond_limit_to`, but the configured limit still applies. It lets a rule's alerts grow slightly, even
+    /// if other tenants have since taken more of the pool.
     pub(crate) fn grow_beyond_share_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, self.account.max_bytes)
     }

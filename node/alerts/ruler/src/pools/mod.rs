@@ -1,9 +1,11 @@
-//! The memory that the state of all tenants may take in the rules group (FUL-3).
+//! Limits the memory that the state of all tenants takes in the rules group (FUL-3).
 //!
-//! Each kind of state has a *pool*, which is a fixed part of the memory budget, so that a tenant's dashboards can't
-//! keep out its alerts. A tenant may hold two thirds of the space that other tenants leave free in the pool's *shared*
-//! part. The rest of the pool is reserved for small tenants, so a new tenant always gets some room. Only growth is
-//! refused: what is stored already stays.
+//! Each kind of state has its own *pool*, which is a fixed part of the memory budget. So dashboards, for example, can't
+//! use up the memory for alerts.
+//!
+//! Most of a pool is *shared*. A tenant may hold two thirds of the shared space that the other tenants leave free. The
+//! rest of the pool is a reserve for small tenants, which gives each tenant a small *assured* amount, so a new tenant
+//! always gets some room. Only growth is refused. State that is already stored is kept.
 
 mod account;
 mod metrics;
@@ -23,9 +25,9 @@ pub(crate) use self::account::{Account, Reservation};
 
 /// How many tenants of each pool are named in reports and metrics.
 const MAX_HOLDERS: usize = 20;
-/// The pool's size divided by this is reserved for small tenants.
+/// The size of the reserve for small tenants is the pool's size divided by this.
 const TOTAL_PER_KEPT_BYTE: usize = 4;
-/// Each tenant is assured of the pool's size divided by this. The reserve has room for 64 tenants of that size.
+/// Each tenant's assured amount is the pool's size divided by this. The reserve has room for 64 tenants of that size.
 const TOTAL_PER_ASSURED_BYTE: usize = 256;
 
 /// What tenants store in the rules group.
@@ -81,8 +83,8 @@ impl Kind {
 #[derive(Debug)]
 pub struct Pools([Arc<Pool>; Kind::ALL.len()]);
 
-/// A tenant's part of a pool. The tenant can hold more than its limit if the budget was lowered, or other tenants have
-/// been added.
+/// A tenant's usage of a pool, and its limit. The usage can exceed the limit if the budget was lowered, or if other
+/// tenants have been added.
 pub(crate) struct Share {
     pub(crate) held_bytes: usize,
     pub(crate) limit_bytes: usize,
@@ -105,12 +107,13 @@ impl Pools {
         }))
     }
 
-    /// Opens an account for a tenant. What it holds counts until it is dropped.
+    /// Opens an account for a tenant. Its bytes are charged to the pool until the account is dropped.
     pub(crate) fn account(&self, kind: Kind, tenant: &Arc<str>) -> Account {
         Account::new(self.0[kind as usize].clone(), tenant.clone())
     }
 
-    /// Returns what a tenant holds and may hold. A node that doesn't lead counts the tenant as the only one.
+    /// Returns a tenant's usage and limit. On a node that isn't the leader, the limit is computed as if there were no
+    /// other tenants.
     pub(crate) fn share(&self, kind: Kind, tenant: &str) -> Share {
         let pool = &self.0[kind as usize];
         let held = pool.held.lock();
@@ -134,7 +137,7 @@ struct Pool {
     held: Mutex<Held>,
 }
 
-/// What some tenants hold of a pool.
+/// The total usage of a pool by some set of tenants.
 #[derive(Debug, Default, Clone, Copy)]
 struct Sum {
     bytes: usize,
@@ -142,7 +145,7 @@ struct Sum {
     assured_bytes: usize,
 }
 
-/// What the tenants hold of a pool.
+/// The usage of a pool by all tenants.
 #[derive(Debug, Default)]
 struct Held {
     by_tenant: HashMap<Arc<str>, usize>,
@@ -187,8 +190,9 @@ impl Pool {
         self.total_bytes - self.total_bytes / TOTAL_PER_KEPT_BYTE
     }
 
-    /// Returns the small amount that a tenant may hold even if large tenants fill the shared part. What they hold
-    /// beyond that part (from an earlier release or a larger budget) is ignored, so that it can't use up the reserve.
+    /// Returns the small amount that a tenant may hold even if large tenants fill the shared part. Large tenants can
+    /// hold more than the shared part, after an upgrade or after the budget was lowered. That excess is ignored here,
+    /// so that it can't use up the reserve.
     fn assured_bytes(&self, others: Sum) -> usize {
         let large_bytes = (others.bytes - others.assured_bytes).min(self.shared_bytes());
         let free_bytes = self

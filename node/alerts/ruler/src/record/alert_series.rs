@@ -1,4 +1,5 @@
-//! Writes `ALERTS` and `ALERTS_FOR_STATE` in the background, since no alert may depend on storage having room (ALR-3).
+//! Writes `ALERTS` and `ALERTS_FOR_STATE` in the background, because alerting must keep working even if storage is full
+//! (ALR-3).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -12,11 +13,13 @@ use tokio::time::Instant;
 use super::{is_out_of_capacity, write_each};
 use crate::backend::{Recorder, Sample};
 
-/// The most samples of a tenant that may wait. Two rules at `alerting.max_alerts` have this many.
+/// The maximum number of a tenant's samples that may wait to be written. It is enough for two rules that each have
+/// `alerting.max_alerts` alerts.
 const MAX_WAITING: usize = 400_000;
-/// Waiting writes are merged up to this many samples. While the queue has more, no evaluation waits for it.
+/// The maximum number of samples into which waiting writes are merged. While more samples than this are queued,
+/// evaluations don't wait for their writes.
 const JOINED: usize = 10_000;
-/// A write is repeated for this long while a shard has no leader.
+/// How long a write is retried while a shard has no leader.
 const RETRY_FOR: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_millis(250);
 
@@ -56,7 +59,8 @@ impl AlertSeries {
         AlertSeries { writes, shared }
     }
 
-    /// Queues samples. The returned channel is closed when they are written, or given up.
+    /// Queues samples. The returned channel is closed when the samples have been written, or when the write is
+    /// abandoned.
     pub(crate) fn write(&self, samples: Vec<Sample>, problem: Problem) -> oneshot::Receiver<()> {
         let (_ended, ended) = oneshot::channel();
         if samples.is_empty() {
@@ -66,7 +70,7 @@ impl AlertSeries {
             *problem.lock() = format!("more than {MAX_WAITING} earlier samples still wait to be written");
         } else {
             self.shared.waiting.fetch_add(samples.len(), Ordering::Relaxed);
-            // The writer lives as long as this sender.
+            // The send can't fail, because the writing task lives as long as this sender.
             let _ = self.writes.send(Write {
                 samples,
                 problem,

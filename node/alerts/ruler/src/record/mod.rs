@@ -13,10 +13,11 @@ pub(crate) use shards::Shards;
 
 use crate::backend::{Recorder, Refusal, Sample};
 
-/// How many rules write concurrently when each has to write alone.
+/// The number of concurrent writes when each rule's samples have to be written separately.
 const AT_A_TIME: usize = 32;
 
-/// Whether a write failed for lack of memory or disk, or because of a rate limit. Waiting a moment doesn't help then.
+/// Whether a write failed for lack of memory or disk space, or because of a rate limit. An immediate retry doesn't help
+/// with such errors.
 pub(crate) fn is_out_of_capacity(error: &ApiError) -> bool {
     matches!(
         error.code,
@@ -24,7 +25,7 @@ pub(crate) fn is_out_of_capacity(error: &ApiError) -> bool {
     )
 }
 
-/// Writes the samples of several rules, and returns for each what was refused.
+/// Writes the samples of several rules, and returns for each rule which of its samples were refused.
 pub(crate) async fn write_each(
     recorder: &dyn Recorder,
     tenant: &Arc<str>,
@@ -49,8 +50,8 @@ pub(crate) async fn write_each(
     if refusal.is_none() || rules.len() == 1 {
         return Ok(vec![refusal; rules.len()]);
     }
-    // A refusal doesn't say which rule's samples it concerns, so each rule writes again alone. Writing the accepted
-    // samples again changes nothing.
+    // A refusal doesn't say which rule's samples it concerns, so each rule's samples are written again separately. That
+    // is safe, because writes are idempotent.
     let alone: Vec<_> = rules.chunks(1).map(&write).collect();
     stream::iter(alone).buffered(AT_A_TIME).try_collect().await
 }

@@ -1,4 +1,4 @@
-//! What the rows of the rules group mean, and their bytes.
+//! The keys and values of the rules group's rows, and their encoding.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -20,13 +20,14 @@ use crate::tenant::{GroupName, Tenant, read_config};
 
 /// The first version of a value's encoding.
 const FIRST: u8 = 1;
-/// The second version of a value's encoding. From format level 6 on, it is used for groups with their delivery details
-/// and for intents without texts. From level 7 on, it is also used for episodes whose acknowledgement expires.
+/// The second version of a value's encoding. From format level 6 on, it is used for alert groups, to include their
+/// delivery details, and for intents (notifications that are to be sent), to omit their texts. From level 7 on, it is
+/// also used for episodes whose acknowledgement expires.
 const SECOND: u8 = 2;
 /// The value of `texts` that marks a [`FirstIntent`] as open.
 const OPEN: &str = "open";
 
-/// Why the rows of a tenant can't be decoded, as when a newer version has written them.
+/// Why the rows of a tenant can't be decoded, for example because a newer version has written them.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
     #[error("a key: {0}")]
@@ -65,21 +66,21 @@ enum RowKey {
     Silence(String),
     Intent(String),
     Event(u64),
-    /// From format level 6 on.
+    /// The count of a group's unfinished evaluations. This row needs format level 6.
     Unfinished(GroupName),
-    /// From format level 6 on. The key has the labels of the alert.
+    /// The episode of the alert with these labels. This row needs format level 6.
     Episode(Blob),
-    /// From format level 7 on.
+    /// The random number in the revision of the notification configuration. This row needs format level 7.
     SourceNonce,
-    /// From format level 7 on, by id.
+    /// The override with this id. This row needs format level 7.
     Override(String),
-    /// From format level 7 on, by person.
+    /// The calendar link of this person. This row needs format level 7.
     CalendarLink(String),
-    /// From format level 7 on, by name.
+    /// The fragment with this name. This row needs format level 7.
     Fragment(String),
 }
 
-/// The number of each kind of [`RowKey`], which follows the tenant in a key.
+/// The number of each kind of [`RowKey`]. In an encoded key, this number follows the tenant.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Kind {
     Rules = 0,
@@ -98,9 +99,11 @@ pub(crate) enum Kind {
     Fragment = 14,
 }
 
-/// An intent (a notification that is to be sent) in the format of level 3. An earlier release would send an open
-/// intent's `texts`, but this release doesn't store texts. So an open intent is written as [`IntentState::Unknown`],
-/// and the earlier release decides again at its next flush whether to notify.
+/// An intent (a notification that is to be sent) in the format of level 3.
+///
+/// For an open intent, an earlier release would send the stored `texts`, but this release doesn't store texts. So an
+/// open intent is written as [`IntentState::Unknown`]. The earlier release then decides again at its next flush whether
+/// to notify.
 #[derive(Debug, Serialize, Deserialize)]
 struct FirstIntent {
     group: GroupId,
@@ -202,8 +205,9 @@ pub(crate) fn prefixes(tenant: &str, kinds: &[Kind]) -> Vec<Vec<u8>> {
     kinds.iter().map(of_kind).collect()
 }
 
-/// Deduplicates texts while rows are loaded. A rule, its alert and that alert's group store the same texts. Their rows
-/// are loaded in this order, and share the texts in memory as they did at the leader that wrote them.
+/// Deduplicates texts while rows are loaded. The rows of a rule, of its alert and of that alert's group contain the
+/// same texts. They are loaded in this order, and end up sharing the texts in memory, as they did on the leader that
+/// wrote them.
 #[derive(Default)]
 struct Shared {
     of_rules: HashMap<Labels, Annotations>,
@@ -374,7 +378,8 @@ pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) ->
         |labels| RowKey::Alert(blob(labels)),
         first,
     );
-    // Below level 6 there are no episodes, because acknowledgements and routes with escalations are refused.
+    // Episodes need no check of the format level. Below level 6 there are none, because acknowledgements and routes
+    // with escalations are refused.
     out.add(
         notifications.episodes.take_changes(),
         |labels| RowKey::Episode(blob(labels)),

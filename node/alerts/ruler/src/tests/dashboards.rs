@@ -1,4 +1,5 @@
-//! Dashboards beside alerts: no failure loses a change, and no change delays an alert.
+//! Tests of dashboards together with alerts: no failure loses a change of a dashboard, and no such change delays an
+//! alert.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use super::check_deliveries;
 use super::world::{CONFIG, RULES, Setting, Trouble, World, database};
 use crate::{RULES_TABLE, rows};
 
-/// The tenant of the world's alerts.
+/// The tenant whose alerts the simulated cluster evaluates.
 const TENANT: &str = "default";
 
 fn save(uid: &str, bytes: usize, expected_revision: u64, dice: &mut StdRng) -> Draft {
@@ -44,8 +45,8 @@ async fn ask(world: &World, request: Request, dice: &mut StdRng) -> Option<Respo
     }
 }
 
-/// Saves a dashboard, and perhaps replaces or deletes it. Returns the versions that must be stored then, newest first, or `None`
-/// if that is unknown.
+/// Saves a dashboard, and then may replace or delete it. Returns the versions that must be stored afterwards, newest
+/// first, or `None` if that is unknown.
 async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Vec<Response>> {
     let mut revision = 0;
     let mut stored = Vec::new();
@@ -72,7 +73,8 @@ async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Vec<Respons
     Some(stored)
 }
 
-/// Repeats `change` with rising numbers until 40 leaders have failed, and waits until a leader stays.
+/// Calls `change` with increasing numbers until 40 leaders have failed, and then waits until the group has a stable
+/// leader.
 async fn while_leaders_fail(world: &World, max_changes: usize, mut change: impl AsyncFnMut(u64)) {
     world.set_up(TENANT, CONFIG, RULES).await;
     world.let_leaders_fail(true);
@@ -140,7 +142,8 @@ fn each_acknowledged_annotation_is_stored_once_whatever_leaders_do() {
                 ..Annotation::default()
             };
             let request = Request::Annotate(TENANT.into(), number, AnnotationChange::Add(annotation));
-            // A node whose call has failed can't know whether it was committed, and calls again.
+            // Sometimes send the call twice. A node whose call has failed can't know whether it was committed, so it
+            // retries.
             for _ in 0..dice.random_range(1..=2) {
                 if let Some(Response::Annotated(id)) = ask(world, request.clone(), &mut dice).await {
                     acknowledged.insert(id, number.to_string());
@@ -171,7 +174,7 @@ fn each_acknowledged_annotation_is_stored_once_whatever_leaders_do() {
     check_deliveries(&world, seed);
 }
 
-/// Checks DSH-2. Each save takes about 50 entries, and so more than a second.
+/// Checks DSH-2. Each save needs about 50 Raft entries, and so takes more than a second.
 #[test]
 fn alerts_are_on_time_while_their_tenant_saves_large_dashboards_without_a_pause() {
     let world = World::with(1, Setting::USUAL, async |world| {
@@ -203,7 +206,7 @@ fn alerts_are_on_time_while_their_tenant_saves_large_dashboards_without_a_pause(
     }
 }
 
-/// Prints what the rules group spends on the dashboards of eight tenants at their limit.
+/// Prints the resources that the rules group uses for the dashboards of eight tenants that are all at their limit.
 #[test]
 #[ignore = "a measurement"]
 fn manual_cost_of_a_full_budget_of_dashboards() {
