@@ -370,7 +370,8 @@ impl Worker {
                 self.set_active((name.clone(), at), alerts.unwrap_or_default());
                 carried.written.push(written.flatten());
             }
-            // Errors are stored by the position of their rule, and that position may now belong to another rule.
+            // Clear the errors, because each is stored by the position of its rule, and that position may now belong to
+            // another rule.
             self.tenant.progress.change(name, |progress| {
                 progress.rules.iter_mut().for_each(|rule| rule.0.clear())
             });
