@@ -1,7 +1,7 @@
 //! The settings of glibc's allocator. They do nothing with another C library.
 
 /// The number of heaps allowed per core. By default, glibc makes up to eight. Each heap keeps the free memory at its
-/// end, which only its own threads can reuse, and few threads run at once.
+/// end, and only the heap's own threads can reuse that memory. Few threads run at once, so few heaps are enough.
 const HEAPS_PER_CORE: usize = 2;
 const MIN_HEAPS: usize = 4;
 
@@ -24,7 +24,8 @@ pub fn limit_heaps() {
 /// glibc raises the limit whenever a large buffer is freed, up to 64 MiB.
 pub(crate) fn limit_kept_memory(bytes: u64) {
     set(Parameter::TrimThreshold, bytes);
-    // Once the trim threshold is set, the mmap threshold would stay at its initial 128 KiB unless it is set too.
+    // Set the mmap threshold too. Setting the trim threshold stops glibc from adjusting it, so it would stay at its
+    // initial 128 KiB.
     set(Parameter::MmapThreshold, bytes);
 }
 

@@ -1,4 +1,4 @@
-//! Updates the meta state when its addresses, zone or weight for this node differ from the actual ones.
+//! Updates this node's addresses, zone and weight in the meta state when they differ from the actual ones.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,8 @@ pub async fn announce(
         }
         let Some(view) = view.get() else { continue };
         let wanted = view.members.overridden(own.clone());
-        // A node that the meta state lacks has to be admitted first.
+        // Announce nothing if the meta state is up to date, or if it lacks this node, which then has to be admitted
+        // first.
         let Some(known) = view.nodes.get(&own.id).filter(|known| **known != wanted) else {
             continue;
         };

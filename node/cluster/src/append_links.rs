@@ -1,8 +1,8 @@
-//! Carries the append streams of many groups to a peer over one gRPC stream. These are the groups of one lane, which
-//! share a connection.
+//! Carries the append streams of many groups to a peer over one gRPC stream. The groups on one gRPC stream are those of
+//! one lane.
 //!
-//! Each stream has a window of pending bytes, because the receiving node queues messages without a limit. So a
-//! group with a slow replica doesn't hold up the others.
+//! Each append stream has a window that limits its pending bytes, because the receiving node queues messages without a
+//! limit. So a group with a slow replica doesn't hold up the other groups.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -43,7 +43,8 @@ struct Open {
 
 /// The requests of one stream.
 struct Requests {
-    /// The source of the requests. `None` once they have ended or nobody waits for the responses.
+    /// The source of the requests. It is `None` after the requests have ended, or when nobody waits for the responses
+    /// any more.
     source: Mutex<Option<BoxStream<'static, Bytes>>>,
     pending: Mutex<Pending>,
     waker: AtomicWaker,
@@ -148,7 +149,7 @@ impl Requests {
 struct RequestFrames {
     requests: Arc<Requests>,
     id: u64,
-    /// `None` after the first frame, which names the target.
+    /// The target, which only the first frame names. It is `None` after that frame.
     target: Option<Target>,
     ended: bool,
 }
@@ -193,7 +194,7 @@ impl Stream for RequestFrames {
     }
 }
 
-/// The responses of a stream. Dropping them ends it.
+/// The responses of an append stream. Dropping this value ends the append stream.
 struct ResponseStream {
     responses: mpsc::UnboundedReceiver<AppendResponse>,
     link: Arc<AppendLink>,
@@ -212,8 +213,8 @@ impl Stream for ResponseStream {
 impl Drop for ResponseStream {
     fn drop(&mut self) {
         self.link.forget(self.id);
-        // The source is dropped now and not when the connection next polls it, because openraft's next stream needs
-        // what this one holds.
+        // The source is dropped now and not when the connection next polls it, because it holds resources that
+        // openraft's next stream needs.
         let source = self.requests.source.lock().take();
         drop(source);
         self.requests.waker.wake();

@@ -10,7 +10,7 @@ use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
 use crate::view::CurrentView;
 
-/// A longer description of a change is cut off.
+/// The maximum length of a change's description. A longer description is truncated.
 const MAX_DESCRIPTION_CHARS: usize = 1_000;
 
 /// Adds records to the audit log, from any node.
@@ -25,7 +25,8 @@ pub struct Audit {
 }
 
 impl Audit {
-    /// Records a change that another group is about to make. Call it first, so that no change lacks its record.
+    /// Records a change that is about to be made in a group other than the meta group. Call this before making the
+    /// change, so that no change lacks its record.
     pub async fn record(&self, change: Change) -> Result<(), ApiError> {
         let command = Command::Record(logged(change));
         // The first release can't store records. At its format level, the change only appears in this node's log

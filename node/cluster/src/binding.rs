@@ -1,4 +1,4 @@
-//! Which cluster a node's data directory belongs to. A directory is *bound* once its identity records that cluster.
+//! Tracks which cluster a node's data directory belongs to. A directory is *bound* once its identity records a cluster.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -36,8 +36,8 @@ pub struct Binding {
     identity: Mutex<Option<Identity>>,
     incarnations: Arc<Incarnations>,
     own: u64,
-    /// The identity stored in this directory, if the node has run with another data directory since it last used this
-    /// one. The node counts as empty until it has rejoined.
+    /// The identity stored in this directory. It is set only if the node has run with another data directory since it
+    /// last used this one. The node then counts as empty until it has rejoined.
     former: Option<Identity>,
     bootstrap: Mutex<Bootstrap>,
     /// Whether this process has begun to rejoin a cluster. It must not bootstrap then, because it would carry that
@@ -139,7 +139,8 @@ impl Binding {
         }
     }
 
-    /// Binds an empty node to the bootstrapping node's cluster. It is idempotent. `Err` says why it is refused.
+    /// Binds an empty node to the bootstrapping node's cluster. The call is idempotent. An `Err` says why the request
+    /// is refused.
     pub fn bind_initial_node(&self, request: &FoundRequest) -> Result<(), String> {
         let mut identity = self.identity.lock();
         if let Some(bound) = identity.as_ref() {
@@ -207,8 +208,9 @@ impl Binding {
     /// Records in the identity that the database exists. Must be called before anything in the database is relied on.
     /// `stored` are the replicas for which the database has logs.
     pub fn database_created(&self, stored: &[LogKey]) -> Result<(), IdentityError> {
-        // A node that has just joined only gets replica ids at or above the id of its meta replica. Any ids that this
-        // cluster gave it earlier were lower. So a log with such a high id must come from another database.
+        // A node that has just joined only gets replica ids at or above the id of its meta replica, and any ids that
+        // this cluster gave it earlier were lower. So if a log with an id in that range exists already, it must come
+        // from another database.
         let joined = self
             .identity()
             .filter(|i| !i.database)
@@ -233,7 +235,7 @@ impl Binding {
         Ok(())
     }
 
-    /// Fails if the directory has data and is still not bound. The binding is checked again, because the bootstrapping
+    /// Fails if the directory has data and is still not bound. It checks the binding again, because the bootstrapping
     /// node may have bound the directory in the meantime.
     pub(crate) fn check_empty(&self) -> Result<(), IdentityError> {
         match *self.identity.lock() {

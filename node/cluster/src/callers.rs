@@ -1,8 +1,9 @@
-//! Checks that a caller who claims to be a node is that node.
+//! Checks that a caller who claims to be a node really is that node.
 //!
-//! Only nodes may use the internal services, above all the Raft log. With certificates the connection says
-//! who calls. Without them each process has a pass: a random number that it shows to its peers alone. A pass that isn't
-//! known yet is checked with the node that it should be from, at the address that this node has for it.
+//! Only nodes may use the internal services, above all the Raft log. With certificates, the connection identifies the
+//! caller. Without certificates, each process has a *pass*: a random number that it shows only to its peers. To verify
+//! an unknown pass, this node calls the claimed node at the address that it has for that node, and asks whether the
+//! pass is its own.
 
 use std::collections::HashMap;
 use std::sync::Arc;

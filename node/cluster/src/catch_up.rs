@@ -17,9 +17,9 @@ use crate::meta_replica::MetaReplica;
 
 const SUBJECT: &str = "replicas";
 const POLL: Duration = Duration::from_millis(50);
-/// A replica counts as caught up if, within this time, it applies everything that its leader has committed.
+/// A replica counts as caught up if it needs at most this time to apply everything that its leader has committed.
 const MAX_LAG: Duration = Duration::from_secs(5);
-/// The time that leaders need to compare their clocks and, if their logs' time is ahead, to set it back.
+/// The time that leaders need to compare their clocks, and to set back the time in their logs if that time is ahead.
 const SET_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of groups that are named in a reason for being unready.
 const NAMED_GROUPS: usize = 8;
@@ -49,7 +49,7 @@ pub fn await_replicas(
     readiness.wait_for(SUBJECT, "the meta group to be up to date");
     async move {
         if !mutant!("ready_without_vote") {
-            // Only an up-to-date meta state names all replicas of this node.
+            // Wait for the meta replica first, because only an up-to-date meta state names all replicas of this node.
             let group = META_GROUP;
             let replica = meta.replica;
             catch_up(&host, &meta, vec![LogKey { group, replica }], &readiness).await;
@@ -82,7 +82,7 @@ async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey
         let lacks = futures_util::future::join_all(lacks).await;
         let mut groups: BTreeMap<Lack, Vec<GroupId>> = BTreeMap::new();
         for (replica, lack) in std::mem::take(&mut replicas).into_iter().zip(lacks) {
-            // A node without room refuses the entries itself, until it has room again.
+            // Don't wait for entries that this node itself refuses for lack of disk space or memory.
             let is_refused = matches!(lack, Err(Lack::Entries)) && !host.room.follows(replica.group);
             if !is_refused && let Err(lack) = lack {
                 groups.entry(lack).or_default().push(replica.group);
@@ -118,8 +118,8 @@ async fn await_corrected_time(replicas: &Replicas, readiness: &Readiness) {
     }
 }
 
-/// Whether the node may become ready without this replica, because damage keeps the replica closed or has left its
-/// group without a quorum.
+/// Whether the node may become ready without this replica. That is the case if damage keeps the replica from being
+/// opened, or has left its group without a quorum.
 fn is_given_up(host: &GroupHost, key @ LogKey { group, replica }: LogKey) -> bool {
     let lacks_quorum = || {
         let view = host.view.get()?;

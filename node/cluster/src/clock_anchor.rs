@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// Furthest that a leader's clock may be from its peers' clocks.
+/// The maximum difference between a leader's clock and the clocks of its peers.
 pub(super) const MAX_CLOCK_SKEW_MS: i64 = 60_000;
-/// Longest time between two comparisons. After a longer one the monotonic clock may have jumped too.
+/// The longest time between two comparisons. After a longer gap, the monotonic clock may have jumped too.
 const MAX_GAP: Duration = Duration::from_secs(10);
 
 /// A reading of both clocks.
@@ -47,9 +47,9 @@ struct Anchor {
 pub(super) struct ClockAnchor(Mutex<Option<Anchor>>);
 
 impl ClockAnchor {
-    /// Records the result of a comparison. If a majority disagrees, the clock is no longer trusted. If there is no
-    /// majority either way, it stays trusted as long as it hasn't jumped since a majority last agreed with it. So a
-    /// node that is down does not stop the others.
+    /// Records the result of a comparison. If a majority of the nodes disagrees with this node's clock, the clock is no
+    /// longer trusted. If there is no majority either way, the clock stays trusted as long as it hasn't jumped since a
+    /// majority last agreed with it. So a node that is down does not stop the others.
     pub(super) fn compared(&self, reading: Reading, found: Comparison) {
         let majority = |count: usize| 2 * count > found.nodes;
         let mut anchor = self.0.lock();
@@ -132,12 +132,13 @@ mod tests {
         let start = Instant::now();
         let anchor = ClockAnchor::default();
         anchor.compared(at(start, 0, 0), of_three(3, 3));
-        // The one other node that responds disagrees: nobody knows who is wrong, but this clock jumped.
+        // Only one other node responds, and it disagrees. The comparison can't show which clock is wrong, but this
+        // clock is distrusted because it jumped.
         for second in 1..=20 {
             anchor.compared(at(start, 1_000 * second, YEAR_MS), of_three(2, 1));
             assert!(anchor.distrusts(at(start, 1_000 * second, YEAR_MS)).is_some());
         }
-        // The other node sees the same disagreement, but its clock did not jump, so it stays trusted.
+        // The other node sees the same disagreement. Its clock did not jump, so that clock stays trusted.
         let anchor = ClockAnchor::default();
         anchor.compared(at(start, 0, 0), of_three(3, 3));
         for second in 1..=20 {

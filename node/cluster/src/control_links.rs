@@ -1,5 +1,5 @@
-//! Carries heartbeats, votes and other small messages of all groups to a peer over one gRPC stream. They are most of
-//! what an idle cluster does, and would cost several times as much as separate calls.
+//! Carries heartbeats, votes and other small messages of all groups to a peer over one gRPC stream. These messages are
+//! most of the work of an idle cluster, and would cost several times as much if each were a separate call.
 
 use std::sync::Arc;
 use std::time::Duration;

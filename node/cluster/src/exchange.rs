@@ -13,7 +13,7 @@ use tonic::{Response, Status, Streaming};
 use super::Peers;
 use super::links::{Link, Links};
 
-/// A stream on which requests `Q` are answered with `A`.
+/// A stream on which requests of type `Q` get responses of type `A`.
 pub type Exchange<Q, A> = Link<mpsc::Sender<Q>, oneshot::Sender<A>>;
 
 /// The exchanges with all peers.
@@ -21,8 +21,8 @@ pub type Exchanges<Q, A> = Links<mpsc::Sender<Q>, oneshot::Sender<A>>;
 
 impl<Q: Send + 'static, A: Send + 'static> Exchanges<Q, A> {
     /// Returns the exchange with `node`, and opens one if there is none. `open` starts a stream that sends the
-    /// requests, of which at most `queue` may wait. `responses` extracts the responses and their sequence numbers from
-    /// each message of the peer.
+    /// requests. `queue` is the maximum number of requests that may wait to be sent. `responses` extracts the responses
+    /// and their sequence numbers from each message of the peer.
     pub fn with<M, F, I>(
         &self,
         node: u64,
@@ -95,7 +95,7 @@ impl<Q, A> Exchange<Q, A> {
 
     fn answered(&self, number: u64, response: A) {
         if let Some(waiter) = self.forget(number) {
-            // The waiter may have just given up.
+            // The send fails if the waiter has just given up, which is harmless.
             let _ = waiter.send(response);
         }
     }

@@ -33,8 +33,8 @@ impl LevelKeeper {
         LevelKeeper { view, peers, meta }
     }
 
-    /// Raises the level to the highest that every node supports, and returns it. An error says which node keeps it from
-    /// rising.
+    /// Raises the level to the highest that every node supports, and returns the new level. An error names the node
+    /// that keeps the level from rising.
     pub async fn finalize(&self) -> Result<u32, ApiError> {
         let level = self.level()?;
         if level == HIGHEST {
@@ -63,8 +63,8 @@ impl LevelKeeper {
         Ok(self.view.known()?.level)
     }
 
-    /// Raises the level once every node has supported a higher one for `after`, which leaves time for a downgrade. If
-    /// `after` is zero, it never raises the level.
+    /// Raises the level once every node has supported a higher level for the duration `after`. That delay leaves time
+    /// for a downgrade. If `after` is zero, the level is never raised automatically.
     pub async fn run(self: Arc<Self>, after: Duration, stop: CancellationToken) {
         let mut due = Due::default();
         loop {
@@ -101,12 +101,13 @@ async fn current_common_level(peers: &Peers) -> Result<u32, String> {
 struct Due(Option<Instant>);
 
 impl Due {
-    /// Returns whether all nodes have supported a level above `level` for `after`. `common` is the highest level that
-    /// all support, or `None` while one doesn't respond.
+    /// Returns whether all nodes have supported a level above `level` for the duration `after`. `common` is the highest
+    /// level that all nodes support, or `None` while a node doesn't respond.
     fn check(&mut self, level: u32, common: Option<u32>, after: Duration) -> bool {
         match common {
             Some(common) if common > level => self.0.get_or_insert_with(Instant::now).elapsed() >= after,
-            // A node that doesn't respond may just be restarting, which is no sign of a downgrade.
+            // The timer isn't reset, because a node that doesn't respond may just be restarting, which is no sign of a
+            // downgrade.
             None => false,
             Some(_) => {
                 self.0 = None;

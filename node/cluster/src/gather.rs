@@ -1,7 +1,7 @@
-//! Gathers what many streams have ready at the same moment into one message.
+//! Gathers the frames that many streams have ready at the same moment into one message.
 //!
-//! A message costs both ends tens of microseconds, whatever is in it: tasks woken, HTTP/2 frames, system calls. The
-//! groups of a node tend to have frames to send at the same time.
+//! Whatever its content, a message costs both ends tens of microseconds for waking tasks, HTTP/2 frames and system
+//! calls. The groups of a node tend to have frames to send at the same time.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -20,8 +20,8 @@ const MAX_WAITS: u32 = 32;
 /// The frames of one stream.
 pub type Frames = BoxStream<'static, AppendFrame>;
 
-/// Merges many streams of frames into one stream of messages. Each message holds the frames that are ready. Streams may
-/// be added at any time, and this one ends when none is left and none can be added.
+/// Merges many streams of frames into one stream of messages. Each message holds the frames that are ready. Input
+/// streams may be added at any time. The merged stream ends when no input stream is left and none can be added.
 pub struct Gather {
     joining: mpsc::UnboundedReceiver<Frames>,
     closed: bool,

@@ -24,8 +24,8 @@ use super::peers::Peers;
 use crate::room::Room;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// If a peer has responded this recently, although no probe was under way, Raft's heartbeats are keeping in touch with
-/// it. An idle node can then skip a probe.
+/// If a peer has responded this recently while no probe was under way, Raft's heartbeats are reaching that peer. An
+/// idle node can then skip a probe.
 const IN_TOUCH: Duration = Duration::from_millis(500);
 /// The shortest time between two probes.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
@@ -76,9 +76,10 @@ impl Gate {
         self.anchor.compared(self.read_clock(), all);
     }
 
-    /// Returns the time for an entry that is proposed now, in ms since the Unix epoch, or why the node takes no writes.
-    /// It returns the very reading that was checked, because the clock could jump before a second one. A lack of
-    /// [room](Gate::room) doesn't make it fail, because deletions and expiry need the time too (FUL-1).
+    /// Returns the time for an entry that is proposed now, in ms since the Unix epoch. Fails if the node accepts no
+    /// writes. The result is the same clock reading that was checked, because the clock could jump before a second
+    /// reading. A lack of [room](Gate::room) doesn't cause a failure, because deletions and expiry need the time too
+    /// (FUL-1).
     pub fn stamp(&self) -> Result<i64, ApiError> {
         let refuse = |code, what: String| Err(ApiError::new(code, what));
         if self.stopping.load(Ordering::Relaxed) {
@@ -107,7 +108,7 @@ impl Gate {
     }
 
     /// Returns the message for the operator while this node refuses requests because its cluster was probably
-    /// bootstrapped by mistake, beside an earlier one. Returns `None` otherwise.
+    /// bootstrapped by mistake, although an earlier cluster exists. Returns `None` otherwise.
     pub fn second_cluster(&self) -> Option<String> {
         // The lock is created only once another cluster has appeared, so that writes on other nodes don't have to take
         // it.
@@ -140,7 +141,8 @@ impl Gate {
             return;
         }
         match &why {
-            // Several members may look for this node in turn. Readiness always has the current reason.
+            // A changed reason isn't logged, because several members may look for this node in turn. The readiness
+            // check always shows the current reason.
             Some(_) if before.is_some() => {}
             Some(why) => tracing::error!("{why}"),
             None => tracing::info!("no other cluster looks for this node any more"),
@@ -158,7 +160,7 @@ impl Gate {
 
     /// Keeps the gate closed whenever `stalled` says that the log's device does not respond.
     pub fn follow_log(&self, stalled: watch::Receiver<bool>) {
-        // Set once: a node opens one log.
+        // The result is ignored, because a node opens only one log and so sets this only once.
         let _ = self.log_stalled.set(stalled);
     }
 
@@ -188,8 +190,8 @@ impl Clock for Gate {
     }
 }
 
-/// Probes all peers in a loop, to compare clocks and incarnations. The same calls show the peer table which peers
-/// respond, and changes of that are logged. The loop ends only if this node must not take part in the cluster.
+/// Probes all peers in a loop, to compare clocks and incarnations. The same calls record in the peer table which peers
+/// respond, and each change is logged. The loop ends only if this node must not take part in the cluster.
 pub fn probe_peers(
     gate: Arc<Gate>,
     peers: Arc<Peers>,
@@ -251,7 +253,7 @@ async fn keep_probing(
             }
         }
         let called = async { tokio::join!(peers.unadmitted_call(), tokio::time::sleep(MIN_PAUSE)) };
-        // A node whose log doesn't grow has little to compare, so it leaves out every other probe.
+        // A node whose log doesn't grow has little to compare, so it skips every second probe.
         let was_idle = std::mem::replace(&mut last_batches, batches) == batches;
         let next = async {
             next_tick(CHECK_INTERVAL).await;
@@ -280,8 +282,8 @@ fn clocks_that_count(peers: &Peers) -> Vec<u64> {
     peers.meta_voters()
 }
 
-/// Compares this node's clock with those of the `voters`. Returns the counts, and the median of how far this clock is
-/// ahead.
+/// Compares this node's clock with those of the `voters`. Returns how many nodes responded and agreed, and the median
+/// of the amounts by which this clock is ahead.
 fn compare_clocks(voters: &[u64], ahead_ms: &BTreeMap<u64, i64>) -> (Comparison, i64) {
     let mut ahead_ms: Vec<i64> = voters
         .iter()
@@ -317,7 +319,7 @@ mod tests {
 
     #[test]
     fn one_wrong_clock_of_three_accuses_itself_only() {
-        // Own offset 0, both others 100 s behind: this clock is ahead.
+        // This node's own offset is 0, and both other clocks are 100 s behind. So this clock is ahead.
         assert_eq!(median(&mut [0, 100_000, 100_001]), 100_000);
         // One other clock is wrong.
         assert_eq!(median(&mut [0, 3, -100_000]), 0);
@@ -372,7 +374,7 @@ mod tests {
     fn the_gate_names_the_reason() {
         let clock = Arc::new(SetClock(AtomicI64::new(1_700_000_000_000)));
         let gate = Gate::new(clock.clone());
-        // Not compared yet.
+        // The gate is closed, because the clocks haven't been compared yet.
         assert_eq!(gate.stamp().unwrap_err().code, ErrorCode::ClockSkew);
         let alone = Comparison {
             nodes: 1,

@@ -24,7 +24,7 @@ const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 pub async fn announce_shutdown(peers: &Arc<Peers>) {
     peers.leave();
     let calls = peers.others().into_iter().map(|node| async move {
-        // A peer that doesn't respond can't hand leadership to this node either.
+        // An error is ignored, because a peer that doesn't respond can't hand leadership to this node either.
         let _ = tokio::time::timeout(GOODBYE_TIMEOUT, hello(peers, node)).await;
     });
     futures_util::future::join_all(calls).await;
@@ -32,7 +32,8 @@ pub async fn announce_shutdown(peers: &Arc<Peers>) {
 
 /// Asks one peer who it is.
 pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Status> {
-    // A node that is too old for all other calls still gets this one, so that its upgrade is noticed.
+    // `dial` skips the check of the peer's release. So a node that is too old for all other calls still gets `Hello`,
+    // and its upgrade is noticed.
     let channel = peers.dial(node, Purpose::Read)?;
     let own = peers.own_address();
     let is_padded = peers.connectivity().take_need_for_padding(node, now());
@@ -96,7 +97,8 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         for address in &reply.addresses {
             peers.note_relayed_address(address);
         }
-        // The member list of a peer that isn't admitted may be from a history that the cluster has lost.
+        // Only an admitted peer's member list is adopted. The list of another peer may be from a history that the
+        // cluster has lost.
         if peers.is_admitted(node)
             && let Ok(member_list) = MemberList::decode(&reply.roster)
         {

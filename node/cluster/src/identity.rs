@@ -22,13 +22,14 @@ const MAGIC: &[u8; 4] = b"QIDN";
 /// read it.
 const WITHOUT_ORIGIN: u8 = 1;
 const WITH_ORIGIN: u8 = 2;
-/// The advice for bringing back a node whose data is damaged, without losing data that only this node has.
+/// The advice on how to bring back a node whose data is damaged, without losing data that only this node has.
 pub const REJOIN: &str = "Remove nothing yet. If the other nodes are healthy and hold all shards of this one, they \
      can fill it again: at one of them, `quorate cluster status` has to show a leader and all other replicas for every \
      group, and `quorate cluster checksums` that these are equal. If so, move the whole data directory of this node away, \
      without deleting it, and start the node: it rejoins under new replica ids. If not, bring the others back first, and \
      copy this directory: `quorate raft-log verify DIR` and `quorate storage verify DIR` say what in it can be read";
-/// The most bytes that are read from a small file, far more than any real one has. A longer file fails its checksum.
+/// The maximum number of bytes that are read from one of the directory's small files. Real files are far smaller. A
+/// longer file fails its checksum.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// Why a data directory can't be used.
@@ -61,7 +62,7 @@ pub enum IdentityError {
         /// What is wrong with the file.
         what: String,
     },
-    /// The identity is there, the database is not.
+    /// The directory has an identity, but its database is missing.
     #[error(
         "data directory {dir} is bound to a cluster but its database {database} is gone; if its disk is not \
          mounted, mount it. {REJOIN}"
@@ -81,7 +82,7 @@ pub enum IdentityError {
         /// The data directory.
         dir: PathBuf,
     },
-    /// The database is there, the identity is not, and no cluster runs that the node could join.
+    /// The directory has a database but no identity, and there is no running cluster that the node could join.
     #[error(
         "data directory {dir} has a database but no {IDENTITY_FILE} and no {COPY_FILE}, so it can't be part of a new \
          cluster. If there is a backup of one of these files, restore it. To begin a new cluster, move the directory away"
@@ -122,8 +123,8 @@ pub enum IdentityError {
 pub struct Identity {
     /// The cluster id that the certificates name, or a random one.
     pub cluster_id: String,
-    /// A random value that the bootstrapping node makes once. It tells apart clusters that were bootstrapped with the
-    /// same certificates. It is empty if an older version took part in the bootstrap. If it isn't empty, it is stored
+    /// A random value that the bootstrapping node generates once. It distinguishes clusters that were bootstrapped with
+    /// the same certificates. It is empty if an older version took part in the bootstrap. A non-empty origin is stored
     /// after the other fields.
     #[serde(skip)]
     pub origin: String,
@@ -138,8 +139,8 @@ pub struct Identity {
     /// node is bound.
     #[serde(rename = "founding")]
     pub bootstrap_progress: Option<BootstrapProgress>,
-    /// Whether the database was created. From then on its absence means that data was lost, and a replica that forgot
-    /// its votes must not continue under its old ids.
+    /// Whether the database was created. If it was, a missing database means that data was lost. The replicas have then
+    /// forgotten their votes, and must not continue under their old ids.
     pub database: bool,
 }
 
@@ -147,7 +148,7 @@ impl Identity {
     /// Reads what a data directory is bound to, from its identity file or else from the copy. This needs no lock, and
     /// changes nothing. With a `configured_node` of 0, the directory may belong to any node.
     pub fn read(dir: &Path, configured_node: u64) -> Result<Option<Identity>, IdentityError> {
-        // A damaged copy is written again when the database is opened.
+        // A damaged copy is ignored here. It is written again when the database is opened.
         let copy = read(dir, COPY_FILE)?.and_then(|bytes| decode(&bytes).ok());
         let copy = copy.filter(|_| !mutant!("founds_over_data"));
         let stored = read(dir, IDENTITY_FILE)?;
@@ -245,7 +246,7 @@ impl DataDir {
         Ok(identity)
     }
 
-    /// Replaces the identity durably, and its copy once there is a database.
+    /// Replaces the identity durably. If there is a database, the copy of the identity is replaced too.
     pub fn bind(&self, identity: &Identity) -> Result<(), IdentityError> {
         self.replace(IDENTITY_FILE, encode(identity))?;
         if identity.database {
@@ -263,7 +264,7 @@ impl DataDir {
 
     /// Fails if the directory has a database or a part of one, which must not become part of a new cluster.
     pub(crate) fn check_empty(&self) -> Result<(), IdentityError> {
-        // The root of a file system has this folder even when it is new.
+        // `lost+found` doesn't count as data, because the root of a file system has this folder even when it is new.
         let is_data =
             |file: std::io::Result<fs::DirEntry>| !file.is_ok_and(|f| f.file_name() == "lost+found");
         let has_data = fs::read_dir(self.dir.join(DATABASE)).is_ok_and(|mut files| files.any(is_data));
@@ -290,7 +291,8 @@ impl DataDir {
         }
     }
 
-    /// Replaces a small file durably: it is written aside, synced and renamed, and then its folder is synced.
+    /// Replaces a small file durably. The content is written to a temporary file, which is synced and renamed. Then the
+    /// folder is synced.
     pub fn replace(&self, name: &str, encoded: Result<Vec<u8>, String>) -> Result<(), IdentityError> {
         let path = self.dir.join(name);
         let aside = path.with_extension("new");

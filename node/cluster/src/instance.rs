@@ -1,15 +1,16 @@
-//! The instances of a cluster, and which of two has to stop serving when they find each other.
+//! The instances of a cluster, and which of two instances has to stop serving when they find each other.
 //!
-//! Nodes that all start without their volumes can't know of their data, and bootstrap a second cluster. That cluster
-//! has to stop posing as the first one as soon as a member of the first appears (IDS-9).
+//! If all nodes start without their volumes, they can't know that they had data, and they bootstrap a second cluster.
+//! That cluster has to stop serving in place of the first cluster as soon as a member of the first appears (IDS-9).
 
 use std::fmt;
 
 use quorate_fault::mutant;
 use quorate_proto::internal::HelloResponse;
 
-/// For this long after its bootstrap, a cluster may have been created by accident, and so may have to *yield*: to stop
-/// serving in favour of an earlier one. After that, a node with an old disk must not be able to stop the cluster.
+/// For this long after its bootstrap, a cluster may have been created by accident. So it may have to *yield*, which
+/// means to stop serving in favour of an earlier cluster. After this time, a node with an old disk must not be able to
+/// stop the cluster.
 const YOUNG_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A cluster since its bootstrap, its restore or its last recovery.
@@ -63,8 +64,8 @@ impl ClusterInstance {
             && !self.differs_by_recovery(other)
     }
 
-    /// Returns when the cluster was bootstrapped, if it began empty. Also returns `None` after a recovery, which
-    /// appends to the origin, because an operator has then chosen this cluster.
+    /// Returns when the cluster was bootstrapped, or `None` if it didn't begin empty. It also returns `None` after a
+    /// recovery, because an operator has then chosen this cluster. A recovery shows as a suffix of the origin.
     pub(crate) fn began_empty_ms(&self) -> Option<i64> {
         self.origin.split_once('-')?.1.parse().ok()
     }

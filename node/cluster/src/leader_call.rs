@@ -12,9 +12,10 @@ use quorate_proto::ErrorCode;
 use tokio::time::Instant;
 
 /// The pauses between two attempts. They have no jitter, which keeps simulations repeatable. Jitter isn't needed,
-/// because the retries are only requests that the leader would have received anyway.
+/// because the retries add no load: the leader would have received these requests anyway.
 const PAUSES: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
-/// How long to wait for a leader that may not take writes to hand its leadership over.
+/// How long a request is retried while the leader refuses writes. Such a leader hands its leadership over within this
+/// time.
 const HANDED_OVER_WITHIN: Duration = Duration::from_secs(3);
 /// The maximum number of redirects that one attempt follows, because they may lead in a circle during an election.
 const MAX_REDIRECTS: u32 = 4;
@@ -45,7 +46,8 @@ impl CallError {
 
 /// What a node knows of the leader of one group.
 pub(crate) trait Directory: Sync {
-    /// Returns the nodes to ask in an attempt, the likeliest first, or why there are none. Attempts count from 0.
+    /// Returns the nodes to ask in an attempt, the likeliest leader first. Fails if there is no node to ask. Attempts
+    /// count from 0.
     fn candidates(&self, attempt: u32) -> Result<Vec<u64>, ApiError>;
 
     /// Returns an error if the request should give up after this attempt, even though the attempt's own error is
@@ -56,7 +58,7 @@ pub(crate) trait Directory: Sync {
 
     /// Whether another node may succeed where one has failed with `code`.
     fn passes_on(&self, code: ErrorCode) -> bool {
-        // A leader that is cut off doesn't know yet that it has been replaced.
+        // `NoQuorum` is included, because a leader that is cut off doesn't know yet that it has been replaced.
         is_transient(code, Duration::ZERO) || code == ErrorCode::NoQuorum
     }
 }
@@ -131,8 +133,8 @@ pub(crate) async fn retry<T, F: Future<Output = Result<T, ApiError>>>(
     }
 }
 
-/// Whether an error is worth a retry after `elapsed`. Leadership moves within a second or so, also away from nodes that
-/// may not lead. Overload isn't retried, because that would only make it worse.
+/// Whether an error is worth a retry after `elapsed`. Leadership moves within a second or so, also when a node hands it
+/// over because it may not lead. Overload isn't retried, because retries would only make it worse.
 fn is_transient(code: ErrorCode, elapsed: Duration) -> bool {
     use ErrorCode::{
         ClockSkew, DiskReserve, DiskStalled, NoLeader, NotLeader, ShuttingDown, Starting, Timeout,
@@ -160,7 +162,8 @@ mod tests {
         }
     }
 
-    /// Calls nodes 1, 2 and 3 for `within`. Returns which was asked at which millisecond, and the outcome.
+    /// Calls nodes 1, 2 and 3 for the duration `within`. Returns which node was asked at which millisecond, and the
+    /// outcome.
     async fn call(
         within: Duration,
         respond: impl Fn(u64) -> Result<(), (ErrorCode, Option<u64>)>,

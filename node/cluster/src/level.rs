@@ -42,7 +42,8 @@ pub const ORIGIN: u32 = 6;
 pub const NEWER_FILES: u32 = 6;
 /// From here on, alerts can be acknowledged and escalated.
 pub const ACKNOWLEDGEMENTS: u32 = 6;
-/// From here on, shards count active series, move ended ones to disk, and take older samples after a raise of the retention.
+/// From here on, shards count active series, move ended series to disk, and accept older samples after the retention is
+/// raised.
 pub const ACTIVE_SERIES: u32 = 6;
 /// From here on, a part may be a backfill.
 pub const BACKFILL: u32 = 6;
@@ -73,7 +74,7 @@ pub const REMOVAL_TIME: u32 = 7;
 pub const DELTA_STARTS: u32 = 7;
 /// From here on, the filter of a deletion of spans may have a negation.
 pub const NEGATED_DELETIONS: u32 = 7;
-/// From here on, tenants have settings of span metrics, and these count unanswered calls.
+/// From here on, tenants have settings for span metrics, and span metrics count unanswered calls.
 pub const SPAN_METRIC_SETTINGS: u32 = 7;
 /// From here on, every node can evaluate TraceQL metrics queries.
 pub const TRACEQL_METRICS: u32 = 7;
@@ -95,13 +96,13 @@ pub const FRAGMENTS: u32 = 7;
 pub const SESSIONS: u32 = 7;
 /// From here on, nodes answer the pings that check their links.
 pub const PINGS: u32 = 7;
-/// From here on, when a shard discards archived days, it also forgets each series' newest sample if that was in those
-/// days.
+/// From here on, when a shard discards archived days, it also forgets a series' newest sample if that sample was in
+/// those days.
 pub const FORGETTING_DISCARDS: u32 = 8;
 /// From here on, span metrics wait for a span's final state, and the service graph recognizes a peer by more attributes
 /// than `peer.service`.
 pub const FINAL_SPAN_STATES: u32 = 8;
-/// From here on, row groups of lines may store the values of fields that vary in dictionaries.
+/// From here on, row groups of lines may use dictionaries to store the values of varying fields.
 pub const LINE_STRINGS: u32 = 8;
 
 /// Fails if this version can't take part in a cluster at `level`.

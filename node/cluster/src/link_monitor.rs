@@ -24,12 +24,12 @@ use crate::peers::{Peers, Purpose, now, response_within};
 
 /// How often a link that is down or suspect is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The cause is logged after this many failed checks, and whenever their number has doubled. A quick restart of the
-/// peer causes fewer failures than this.
+/// The number of failed checks after which the cause is first logged. It is logged again whenever the number has
+/// doubled. A quick restart of the peer causes fewer failures than this.
 const FAILURES_BEFORE_LOG: u64 = 4;
 
-/// Checks this node's links, and sets their relays if it `uses_relays`. `listener` is where it listens for gRPC.
-/// It never returns.
+/// Checks this node's links. If `uses_relays` is set, it also chooses their relays. `listener` is the address at which
+/// this node listens for gRPC. Never returns.
 pub fn monitor_links(peers: Arc<Peers>, listener: SocketAddr, uses_relays: bool) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         peers.set_uses_relays(uses_relays);
@@ -62,11 +62,10 @@ async fn check_suspects(peers: &Peers, uses_relays: bool) {
     }
 }
 
-/// Probes this node itself while the round trips to its peers change. A busy CPU delays these probes as much as those
-/// of the peers.
+/// Sends probes to this node itself while the round trips to its peers are changing. A busy CPU delays these probes as
+/// much as it delays the probes to peers.
 ///
-/// The probes go to the `listener`, because the address that peers use may lead over a network, as that of a proxy
-/// does.
+/// The probes go to the `listener`, because the address that peers use may lead over a network, for example to a proxy.
 async fn measure_cpu_delay(peers: &Peers, mut listener: SocketAddr) {
     if listener.ip().is_unspecified() {
         listener.set_ip(Ipv4Addr::LOCALHOST.into());
@@ -83,7 +82,7 @@ async fn measure_cpu_delay(peers: &Peers, mut listener: SocketAddr) {
         let began = now();
         match ping_itself().await {
             Ok(()) => peers.change_link(own, |links| links.responded_to_itself(began, now())),
-            // A node that is this busy misses its peers' probes too, and they report that.
+            // A timeout is ignored. A node that is this busy also misses its peers' probes, and the peers report that.
             Err(PingError::TimedOut) => {}
             Err(_) if has_warned => {}
             Err(cause) => {
@@ -98,7 +97,7 @@ async fn measure_cpu_delay(peers: &Peers, mut listener: SocketAddr) {
     }
 }
 
-/// Returns `node` once its link works, or it has left the cluster.
+/// Checks the link to `node` until the link works or the node has left the cluster, and then returns `node`.
 async fn check_until_up(peers: &Peers, node: u64, uses_relays: bool) -> u64 {
     let mut failures: u64 = 0;
     loop {

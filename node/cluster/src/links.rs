@@ -82,7 +82,7 @@ impl<S, W> Link<S, W> {
         self.waiting.lock().as_mut().ok()?.remove(&number)
     }
 
-    /// Gives access to the waiter with this number, if there is one.
+    /// Calls `see` with the waiter that has this number, if there is one.
     pub(super) fn look_up(&self, number: u64, see: impl FnOnce(&W)) {
         if let Ok(waiting) = self.waiting.lock().as_ref()
             && let Some(waiter) = waiting.get(&number)
@@ -93,7 +93,7 @@ impl<S, W> Link<S, W> {
 
     /// Why the stream broke.
     pub(super) fn broken(&self) -> NetworkError {
-        // The sending side closes a moment before the reason is known.
+        // Use a generic reason as a fallback, because the sending side closes a moment before the real reason is known.
         let closing = || NetworkError::Unreachable("the connection broke".into());
         let why = self.waiting.lock().as_ref().err().cloned();
         why.unwrap_or_else(closing)

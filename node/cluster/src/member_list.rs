@@ -19,7 +19,7 @@ const VERSION: u8 = 1;
 /// The members at one index of the meta log.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MemberList {
-    /// The index in the meta log. Of two member lists, the one with the higher index counts.
+    /// The index in the meta log. When two member lists differ, the list with the higher index wins.
     pub index: u64,
     /// The members by id.
     pub nodes: BTreeMap<u64, NodeInfo>,
@@ -32,7 +32,8 @@ pub struct MemberList {
 }
 
 impl MemberList {
-    /// Returns the member list of a meta state, or `None` below [`level::MEMBERS`], where the members never change.
+    /// Returns the member list of a meta state. Returns `None` below [`level::MEMBERS`], because the members never
+    /// change at those levels.
     pub fn of(index: u64, cluster: &Cluster) -> Option<MemberList> {
         let meta = cluster.groups.get(&META_GROUP)?;
         (cluster.level >= level::MEMBERS).then(|| MemberList {

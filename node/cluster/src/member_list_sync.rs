@@ -44,7 +44,7 @@ pub async fn store_members(binding: Arc<Binding>, peers: Arc<Peers>) {
                 continue;
             }
         }
-        // The sender lives as long as `peers`.
+        // This can't fail, because the sender lives as long as `peers`.
         let _ = member_lists.changed().await;
     }
 }

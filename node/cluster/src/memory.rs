@@ -13,16 +13,17 @@ use tokio_util::sync::CancellationToken;
 
 use crate::allocator::{limit_kept_memory, trim};
 
-/// How often the resident memory is read: one small file of /proc.
+/// How often the resident memory is read. Each check only reads one small file in /proc.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// The interval while at least [`AMPLE_BYTES`] of the budget are left.
 const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// More memory than a node allocates within [`AMPLE_CHECK_INTERVAL`].
+/// The free budget from which checks may be rarer. A node allocates less than this within [`AMPLE_CHECK_INTERVAL`].
 const AMPLE_BYTES: u64 = 2 << 30;
-/// Writes are taken again below this share of the budget, so that a node does not flap.
+/// The percentage of the budget below which writes are accepted again. It is below 100 so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
-/// Above this share of the budget, a node's replicas also stop storing the entries that their leaders send. This share
-/// plus the memory of queries is still less than twice the budget, and by default the machine has twice the budget.
+/// The percentage of the budget above which a node's replicas also stop storing the entries that their leaders send.
+/// This amount plus the memory of queries is still less than twice the budget, which by default is the machine's
+/// memory.
 const EXHAUSTED_PERCENT: u64 = 125;
 /// From this share of the budget on, shards are flushed early.
 const RELIEVE_PERCENT: u64 = 80;
@@ -31,19 +32,19 @@ const TRIM_PAUSE: Duration = Duration::from_secs(5);
 /// Memory is trimmed this often in any case. A flush frees a shard's unflushed samples without growing the process, so
 /// it triggers no trim itself.
 const TRIM_INTERVAL: Duration = Duration::from_secs(30);
-/// The time between two periodic trims is at least this many times as long as the last trim took, because allocations
-/// wait for a trim.
+/// The minimum ratio between the pause after a periodic trim and the duration of that trim. The pause is long because
+/// allocations wait while a trim runs.
 const TRIM_INTERVAL_FACTOR: u32 = 1_000;
-/// Above the budget, `TRIM_PAUSE` is skipped once queries have freed this share of the budget. Each thread has a heap
-/// of its own, so the next query doesn't reuse that memory.
+/// While the node is above its budget, `TRIM_PAUSE` is skipped as soon as queries have freed this percentage of the
+/// budget. The next query wouldn't reuse the freed memory, because each thread has a heap of its own.
 const URGENT_TRIM_PERCENT: u64 = 5;
 /// If a query frees less than this, the memory doesn't count toward a trim, because it is soon reused.
 const LARGE_QUERY_BYTES: u64 = 4 << 20;
 /// Memory is also trimmed when queries have freed this much, or when the process has grown by this much plus an eighth
 /// of its size.
 const WORTH_A_TRIM_BYTES: u64 = 32 << 20;
-/// Queries really use up to this many times the memory that they account for, because of hash tables and spare
-/// capacity.
+/// The largest ratio between the memory that queries really use and the memory that they account for. The difference is
+/// due to hash tables and spare capacity.
 const QUERY_OVERHEAD: u64 = 2;
 /// Lists of rules and alerts count as query memory only up to `1 / BUDGET_PER_LIST_BYTE` of the budget. That is as much
 /// as queries may use on top of the budget.
@@ -53,8 +54,8 @@ const LIST_LIFETIME: Duration = Duration::from_secs(2 * TRIM_PAUSE.as_secs());
 /// Up to `1 / BUDGET_PER_KEPT_BYTE` of the budget may stay as free memory at the end of a thread's heap. The amount is
 /// clamped to [`KEPT_BYTES`].
 const BUDGET_PER_KEPT_BYTE: u64 = 256;
-/// The lower and upper bound of the free memory that stays at the end of a thread's heap. With less, the buffers of
-/// ordinary writes and queries would be mapped again each time.
+/// The lower and upper bound of the free memory that stays at the end of a thread's heap. Below the lower bound, the
+/// buffers of ordinary writes and queries would be mapped again each time.
 const KEPT_BYTES: (u64, u64) = (4 << 20, 16 << 20);
 /// The smallest budget with which a node works.
 const MIN_BYTES: u64 = 64 << 20;
@@ -239,11 +240,11 @@ pub async fn monitor_memory(memory: Arc<MemoryBudget>, stop: CancellationToken) 
     let mut was_wanted = false;
     let mut due = trimmed + TRIM_INTERVAL;
     loop {
-        // What a flush or a query has freed stays resident until the allocator is made to return it.
+        // Memory that a flush or a query has freed stays resident until a trim returns it to the kernel.
         let is_wanted =
             resident_bytes().is_some_and(|resident| memory.wants_trim(resident, trimmed.elapsed(), left));
-        // A wanted trim is followed by one more, because the work that made the process grow may not have freed its
-        // memory yet at the first trim.
+        // Every trim that `wants_trim` asks for is followed by a second trim. The work that made the process grow may
+        // not have freed its memory yet at the first trim.
         if is_wanted || (was_wanted && trimmed.elapsed() >= TRIM_PAUSE) || Instant::now() >= due {
             was_wanted = is_wanted;
             let trimming = memory.clone();
@@ -290,8 +291,8 @@ fn available() -> u64 {
 }
 
 /// Returns the smallest memory limit of a process's control group and its ancestors. `groups` is the text of
-/// `/proc/self/cgroup`. Inside a container, the group that it names may not exist, and the root is the container's own
-/// group.
+/// `/proc/self/cgroup`. Inside a container, the group that this text names may not exist, and `root` is the container's
+/// own group.
 fn cgroup_limit(groups: &str, root: &Path) -> Option<u64> {
     let mut limits = Vec::new();
     for line in groups.lines() {

@@ -2,10 +2,11 @@
 //!
 //! A node calls `FindMember` at each address that it has for such a member, and switches to an address only when the
 //! member has responded there. The call also carries the caller's address. So one working address between two nodes is
-//! enough, and no majority is needed. Without certificates, the ids of its last starts prove who the caller is.
+//! enough, and no majority is needed. Without certificates, the caller proves its identity with the ids of its last
+//! starts.
 //!
-//! The same call protects a cluster that has grown: if its initial nodes lose their disks, it keeps them from
-//! bootstrapping another cluster.
+//! The same call protects a cluster that has grown. If the initial nodes lose their disks, the calls of the later
+//! members keep them from bootstrapping another cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +34,7 @@ pub enum CallerProof {
     Certificate,
     /// This node has no certificates.
     Unverified {
-        /// Whether anybody may administer this node, so that a false claim gains nothing.
+        /// Whether anybody may administer this node. In that case a false claim gains the caller nothing.
         is_open: bool,
     },
 }
@@ -94,7 +95,8 @@ impl PeerDiscovery {
     }
 
     async fn is_at(&self, node: u64, address: &str) -> bool {
-        // Without a member list, the configuration has all addresses, and peers may not know this call.
+        // Discovery is skipped without a member list. In that case the configuration has all addresses, and peers may
+        // not support `FindMember`.
         let (Some(identity), Some(_)) = (self.binding.identity(), self.peers.member_list()) else {
             return false;
         };
@@ -121,13 +123,14 @@ impl PeerDiscovery {
             }
         };
         // Any server may listen at an outdated address, so the first call doesn't reveal this node's start ids. A call
-        // that names the caller also claims that server as a member, so the first call names it only if the member is
-        // missing.
+        // that names the caller also claims the called server as a member. So the first call names the caller only if
+        // the member is missing.
         let is_missing = self.peers.missing().contains(&node);
         ask(is_missing, Vec::new()).await && ask(true, self.binding.incarnations().last_ids()).await
     }
 
-    /// Serves `FindMember`. With certificates, a caller that has shown none must not get here.
+    /// Serves `FindMember`. If this node has certificates, a caller without a certificate must be refused before this
+    /// is called.
     pub fn answer(
         &self,
         request: FindMemberRequest,
@@ -138,8 +141,8 @@ impl PeerDiscovery {
         let is_of_cluster = identity
             .as_ref()
             .is_some_and(|own| own.is_of(&request.cluster_id, &request.origin));
-        // A removed caller learns of its removal here. If all members that it knew have left or moved, it makes no other call that
-        // could inform it.
+        // A removed caller learns of its removal here. If all members that it knew have left or moved, this is the only
+        // call through which it can learn that.
         if let Some(caller) = request.caller.as_ref().filter(|_| is_of_cluster) {
             self.peers.check_not_removed(caller.node_id, None)?;
         }
@@ -157,8 +160,8 @@ impl PeerDiscovery {
             origin: request.origin,
         };
         // A claim says that this node is a member of the caller's cluster. An unbound node records any claim, because a
-        // false one only delays its bootstrap. A bound node records it only if it is alone or has to yield, and only if
-        // the caller has a certificate or the node is open to anybody.
+        // false claim only delays its bootstrap. A bound node records a claim only under two conditions. The node must
+        // be alone or have to yield, and the caller must have a certificate unless the node is open to anybody.
         let may_claim = identity.is_none_or(|identity| {
             let yields = self.peers.is_alone()
                 || identity.member_of().yields_to(

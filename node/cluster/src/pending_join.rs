@@ -1,7 +1,7 @@
-//! The file `JOIN`, which lets a node that is interrupted while it joins repeat the same request.
+//! The file `JOIN`, which lets a node repeat the same request after its join was interrupted.
 //!
-//! It exists from before the first request until the directory is bound. It must not outlive that: with the same nonce,
-//! a directory that has lost its logs would get its old replica ids back.
+//! The file is written before the first request, and removed when the directory is bound. It must not stay longer: with
+//! the same nonce, a directory that has lost its logs would get its old replica ids back.
 
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +38,7 @@ impl PendingJoin {
         Ok(new)
     }
 
-    /// Binds the directory. The member list comes first, so that a bound directory knows its peers.
+    /// Binds the directory. The member list is written first, so that a bound directory always knows its peers.
     pub fn finish(
         self,
         dir: &DataDir,

@@ -1,7 +1,8 @@
 //! Decides whether a member that has come back without its data may get new replicas.
 //!
-//! New replicas replace the old ones permanently, and only a leader can fill them. So a node that has started before
-//! its volume was mounted must not get any while a group needs one of the old ones (IDS-10).
+//! New replicas replace the old ones permanently, and only a leader can fill them. A node may look empty only because
+//! it has started before its volume was mounted. So it must not get new replicas while a group still needs one of its
+//! old replicas (IDS-10).
 
 use std::time::Duration;
 
@@ -46,7 +47,7 @@ pub async fn check_replacement(
         );
         return Err(ApiError::new(ErrorCode::Starting, what));
     }
-    // The old replicas don't run, so a read index proves a quorum without them.
+    // The node's old replicas aren't running, so a read index proves that a group has a quorum without them.
     let (working, _) = indexes
         .try_once_without(Some(node), &groups, QUORUM_TIMEOUT)
         .await;

@@ -25,16 +25,18 @@ use crate::health::Gate;
 use crate::meta::SHARD_GROUPS;
 use crate::view::{CurrentView, View};
 
-/// The pause between deleting the files of two generations, because others use the file system as well.
+/// The pause between deleting the files of one generation and those of the next, which leaves the file system to other
+/// work.
 const FILES_PAUSE: Duration = Duration::from_millis(100);
 /// How far the time of a shard's log may fall behind while nobody writes to it.
 const MAX_IDLE_MS: i64 = 10 * 60_000;
-/// About what the labels of a series take on disk.
+/// The approximate disk space for the labels of one series.
 const SERIES_BYTES: u64 = 100;
 
 static SPEC: KindSpec = KindSpec {
     has_spares: true,
-    // A shard takes one change at a time, so its flushes alternate with its compactions.
+    // Shards schedule their own flushes, because a shard makes one change at a time, so its flushes have to alternate
+    // with its compactions.
     schedules_flushes: true,
     is_in_status: true,
     local_retention: Some(&LOCAL_RETENTION),
@@ -177,16 +179,16 @@ impl ReplicaState for OpenShard {
 }
 
 impl OpenShard {
-    /// Proposes the cluster's limits if the shard's differ. Otherwise proposes the current time if the shard's is
-    /// behind. Both must be in the log, because applying an entry may depend only on the log.
+    /// Proposes the cluster's limits if the shard's limits differ. Otherwise proposes the current time if the shard's
+    /// time is behind. Limits and time must be in the log, because applying an entry may depend only on the log.
     ///
-    /// Returns false if the limits were there already.
+    /// Returns `false` if the shard already had the limits.
     async fn propose_limits_and_time(&self) -> bool {
         let replica = &self.replica;
         let gate = &self.kind.gate;
         let shard = self.replica.id();
-        // The view is read afresh, because the reconciler's may be older than limits that a command has put into the
-        // log since.
+        // The view is read again, because the reconciler's view may be older than limits that a command has put into
+        // the log in the meantime.
         let Some(view) = self.kind.view.get() else {
             return true;
         };
@@ -231,7 +233,8 @@ fn time_entry(view: &View, now_ms: i64) -> Bytes {
     )
 }
 
-/// Whether a shard needs an entry only to learn the time, by which its samples expire and its series become inactive.
+/// Whether a shard's time is so far behind that it needs an entry just to advance the time. The shard's samples expire,
+/// and its series become inactive, by that time.
 fn is_behind(shard: &Shard, now_ms: i64) -> bool {
     if now_ms.saturating_sub(shard.now_ms()) < MAX_IDLE_MS {
         return false;
@@ -240,8 +243,8 @@ fn is_behind(shard: &Shard, now_ms: i64) -> bool {
     stats.series > 0 || stats.generations > 0 || stats.archived_days > 0 || stats.head_samples > 0
 }
 
-/// Returns the entries that bring a shard's log to the limits and retentions of the cluster, or none if it has them.
-/// `stamp` returns the time for an entry, and is called only if one is needed.
+/// Returns the entries that give a shard the cluster's limits and retentions, or no entries if the shard already has
+/// them. `stamp` returns the time for an entry, and is called only if an entry is needed.
 pub fn missing_limits<E>(
     shard: &Shard,
     view: &View,
@@ -252,15 +255,17 @@ pub fn missing_limits<E>(
     let is_newer = |limits: Limits| {
         view.tenants.is_before(limits.quota_epoch) || (limits.active_series && !wanted.active_series)
     };
-    // An earlier leader had newer limits than this node's view.
+    // Don't overwrite limits that are newer than this node's view. An earlier leader has put them into the log.
     if shard.limits().is_some_and(is_newer) {
         return Ok(entries);
     }
     if shard.limits() != Some(wanted) {
-        // Applying an entry advances the time before it sets the limits, and below `level::ACTIVE_SERIES` the retention
-        // watermark never goes back. So the first limits entry is backdated. Otherwise the default retention would rule
-        // out older samples forever. At later levels the entry isn't backdated, because the removal time would begin at
-        // that earlier date, and the shard would accept samples that are too old.
+        // Below `level::ACTIVE_SERIES`, the first limits entry is backdated. Applying an entry advances the time before
+        // it sets the limits, and at those levels the retention watermark never goes back. So without backdating, the
+        // default retention would rule out older samples forever.
+        //
+        // At later levels the entry isn't backdated, because the removal time would begin at that earlier date, and the
+        // shard would accept samples that are too old.
         let back_ms = if shard.limits().is_none() && !wanted.active_series {
             wanted.retention_ms.saturating_sub(Limits::default().retention_ms)
         } else {

@@ -44,7 +44,7 @@ impl TestNetwork {
         log
     }
 
-    /// From now on, exactly these nodes neither send nor receive.
+    /// Cuts off exactly these nodes. From now on they neither send nor receive, and all other nodes do.
     pub(crate) fn cut_off(&self, nodes: impl IntoIterator<Item = u64>) {
         *self.cut_off.lock() = nodes.into_iter().collect();
     }

@@ -60,7 +60,8 @@ impl Transport {
                 .filter(|_| target.group == META_GROUP)
                 .map(|(node, _)| *node)
         };
-        // The membership in the meta log may be ahead of the view.
+        // The member list is the fallback for the meta group, because the membership in the meta log may be ahead of
+        // the view.
         let listed = || match target.group {
             META_GROUP => self.peers.node_of_meta_replica(target.replica),
             _ => None,
@@ -146,7 +147,8 @@ impl Network for Transport {
             .boxed();
         let request = self.peers.request(Messages(all), None);
         async move {
-            // raft-log bounds the transfer: by progress while it runs, by time while it is installed.
+            // This call needs no timeout. raft-log limits the transfer itself: it requires progress while the snapshot
+            // is sent, and limits the time of the installation.
             let mut client = RaftClient::new(channel?).max_encoding_message_size(MAX_MESSAGE_BYTES);
             Ok(client
                 .snapshot(request)

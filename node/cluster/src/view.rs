@@ -31,13 +31,13 @@ pub struct View {
     pub ring: Ring,
     /// The replicas of each group.
     pub groups: BTreeMap<GroupId, GroupInfo>,
-    /// How many replicas a group has.
+    /// How many replicas a group should have.
     pub replication_factor: u32,
     /// Nodes by id.
     pub nodes: BTreeMap<u64, NodeInfo>,
     /// The states of nodes, and how replicas are moved.
     pub members: Arc<Members>,
-    /// What is stored and refused.
+    /// The cluster's limits, which decide what is stored and what is refused.
     pub limits: ClusterLimits,
     /// The limits and quotas of single tenants.
     pub tenants: Tenants,
@@ -80,7 +80,7 @@ impl View {
         self.tenants.limit(limit, Some(tenant), &self.limits)
     }
 
-    /// The epoch of quotas that shards have to be in; 0 while no tenant's series are limited.
+    /// Returns the current epoch of quotas, which every shard has to adopt. It is 0 while no tenant has a series limit.
     pub fn quota_epoch(&self) -> u64 {
         self.tenants.quota_epoch(&self.limits)
     }
@@ -163,12 +163,12 @@ impl CurrentView {
             if let Some(view) = self.get().filter(|view| wanted(view)) {
                 return view;
             }
-            // The sender lives as long as `self`.
+            // This can't fail, because the sender lives as long as `self`.
             let _ = changes.changed().await;
         }
     }
 
-    /// [`View::removal_clock`], or the wall clock while the cluster is forming.
+    /// Returns [`View::removal_clock`], or a clock that follows the wall clock while the cluster is forming.
     pub fn removal_clock(&self, wall_ms: i64) -> RemovalClock {
         let view = self.get();
         view.map_or_else(|| RemovalClock::new(wall_ms), |view| view.removal_clock(wall_ms))

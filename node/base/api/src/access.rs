@@ -14,13 +14,13 @@ use crate::{ApiError, check_tenant};
 /// What a client may do with the data of a tenant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Role {
-    /// Send samples.
+    /// Allows sending samples.
     Write,
-    /// Run queries.
+    /// Allows running queries.
     Read,
-    /// Change rules, silences and receivers.
+    /// Allows changing rules, silences and receivers.
     Rules,
-    /// Everything, including deletion.
+    /// Allows everything, including deletion.
     Admin,
 }
 
@@ -130,7 +130,7 @@ impl Grant {
     /// The name of the sender of a request that needs no credential.
     pub const ANYBODY: &str = "anybody";
 
-    /// The audit record of a change that the sender requests now.
+    /// Returns the audit record for a change that the sender is requesting now. `what` describes the change.
     pub fn asks(&self, what: String) -> Change {
         Change {
             time_ms: SystemClock.now_ms(),
@@ -189,7 +189,7 @@ pub struct RefusedRequests {
     pub why: String,
 }
 
-/// A node's id, with the requests that it refused, or with the error if the node couldn't be asked.
+/// A node's id, with either the requests that the node has refused, or the error if the node couldn't be asked.
 pub type RefusedBy = (u64, Result<Vec<RefusedRequests>, String>);
 
 /// A token without its secret.
@@ -248,9 +248,9 @@ pub struct Session {
     pub name: String,
     /// The identity provider. The session is valid only while this is the configured provider.
     pub issuer: String,
-    /// The identity provider's id of the person, which never changes.
+    /// The identity provider's id for the person. This id never changes.
     pub subject: String,
-    /// The roles that the person's latest sign-in has given.
+    /// The roles that the person got at their latest sign-in.
     pub scopes: Vec<Scope>,
     /// When the session began, in milliseconds since 1970.
     pub created_ms: i64,
@@ -273,7 +273,8 @@ impl Session {
 /// A selection of sessions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Sessions {
-    /// All sessions of the person with this subject, or else with this name.
+    /// All sessions of the person with this subject. If nobody has that subject, the sessions of the person with this
+    /// name.
     OfPerson(String),
     /// All sessions of the person with this subject, if there are any.
     OfSubject(String),
@@ -290,7 +291,7 @@ pub trait AccessApi: Send + Sync {
     fn tokens(&self) -> Result<Vec<Token>, ApiError>;
     /// Revokes a token.
     fn revoke_token(&self, id: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
-    /// Adds a user, or replaces the one of this name.
+    /// Adds a user, or replaces an existing user of the same name.
     fn add_user(&self, new: NewUser, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
     /// All users.
     fn users(&self) -> Result<Vec<User>, ApiError>;
@@ -309,9 +310,9 @@ pub trait AccessApi: Send + Sync {
     fn end_sessions(&self, which: Sessions, record: Change) -> BoxFuture<'_, Result<usize, ApiError>>;
     /// Writes an audit record of a change that is about to be made. If this fails, the change must not be made.
     fn record(&self, by: &Grant, what: String) -> BoxFuture<'_, Result<(), ApiError>>;
-    /// The last changes, the oldest first.
+    /// Returns the most recent changes, the oldest first.
     fn changes(&self) -> Result<Vec<Change>, ApiError>;
-    /// The last refusals of each node.
+    /// Returns the requests that each node has most recently refused.
     fn refusals(&self) -> BoxFuture<'_, Vec<RefusedBy>>;
 }
 

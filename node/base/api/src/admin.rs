@@ -7,8 +7,8 @@ use quorate_series::Matcher;
 
 use crate::{ApiError, Caller};
 
-/// A time this far from 1970 means that the range is unbounded. The defaults of the HTTP API and of gRPC differ, but
-/// both are beyond it.
+/// A start or end that is at least this far from 1970 counts as unbounded. The HTTP API and gRPC have different
+/// defaults for a missing bound, but both are beyond this value.
 const UNBOUNDED_MS: i64 = i64::MAX / 2;
 
 /// What to delete.
@@ -23,7 +23,7 @@ pub struct DeleteParams {
 }
 
 impl DeleteParams {
-    /// The matchers of each selector, or what is wrong with the parameters.
+    /// Returns the matchers of each selector. Fails if the parameters are invalid.
     pub fn parse(&self) -> Result<Vec<Vec<Matcher>>, ApiError> {
         let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
         if self.matches.is_empty() {
@@ -62,8 +62,9 @@ pub trait AdminApi: Send + Sync {
     /// Deletes the samples of the matching series that each shard has when it processes the deletion. Samples that are
     /// written later stay. Deleting again after an error is harmless.
     fn delete_series(&self, caller: Caller, params: DeleteParams) -> BoxFuture<'_, Result<(), ApiError>>;
-    /// Removes deleted samples from the disks of all nodes, after deleting those that the retention of the caller's
-    /// tenant hides. Returns when that is done, with a warning for each node or shard that did not take part.
+    /// Deletes the samples that the retention of the caller's tenant hides, and then removes all deleted samples from
+    /// the disks of all nodes. Returns when the removal is done, with a warning for each node or shard that did not
+    /// take part.
     fn clean_tombstones(&self, caller: Caller) -> BoxFuture<'_, Result<Vec<String>, ApiError>>;
 }
 

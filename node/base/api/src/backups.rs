@@ -25,11 +25,11 @@ pub trait BackupApi: Send + Sync {
     /// data.
     fn accept_store(&self, request: u64, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// Makes a backup before a change that deletes samples, if the cluster has a store. `change` describes it. After an
-    /// error, the change must not be made.
+    /// Makes a backup before a change that deletes samples, if the cluster has a store. `change` describes the change.
+    /// If this fails, the change must not be made.
     fn before(&self, change: String) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// Turns off the report that the cluster's backups have stopped. Returns whether that was being reported.
+    /// Turns off the report that the cluster's backups have stopped. Returns whether that report was active.
     fn disable(&self, record: Change) -> BoxFuture<'_, Result<bool, ApiError>>;
 
     /// Ends the quiet state of a restored cluster, in which it evaluates no rules and sends no notifications. Returns
@@ -39,10 +39,11 @@ pub trait BackupApi: Send + Sync {
     /// Whether the cluster has archived data.
     fn has_archive(&self) -> Result<bool, ApiError>;
 
-    /// Returns the status of the archive without `reads`, by asking one replica of each group.
+    /// Returns the status of the archive, for which it asks one replica of each group. The field `reads` isn't filled
+    /// in.
     fn archive_status(&self) -> BoxFuture<'_, Result<ArchiveStatus, ApiError>>;
 
-    /// What this node has read from the archive. `None` if the cluster doesn't use it.
+    /// Returns statistics on this node's reads from the archive, or `None` if the cluster doesn't use the archive.
     fn archive_reads(&self) -> Option<ArchiveReads>;
 
     /// Discards the lost items that were listed in the status with this `lost_hash`, and returns their number.

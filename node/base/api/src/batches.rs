@@ -15,7 +15,7 @@ const KEPT_BYTES: usize = 8 << 20;
 pub struct BatchPool(Arc<Mutex<Vec<Batch>>>);
 
 impl BatchPool {
-    /// An empty batch, with the memory of an earlier request if there is one.
+    /// Returns an empty batch. It reuses the memory of an earlier request's batch, if the pool has one.
     pub fn lend(&self) -> LentBatch {
         let batch = self.0.lock().pop().unwrap_or_default();
         LentBatch {

@@ -12,15 +12,15 @@ use crate::ApiError;
 pub struct Caller {
     /// The tenant from `X-Scope-OrgID`, checked by [`check_tenant`].
     pub tenant: Arc<str>,
-    /// The time at which the frontend gives up. It then drops the future, as it does when the client disconnects, so
-    /// work on other threads has to notice that.
+    /// The time at which the frontend gives up and drops the request's future. The frontend also drops the future when
+    /// the client disconnects, so work on other threads has to watch for the drop.
     pub deadline: Instant,
 }
 
 /// The target of the `tracing` spans that a node can store as traces of its own requests.
 pub const OWN_SPANS: &str = "own_spans";
 
-/// The tenant in which nodes store what the other tenants read. No client can name it.
+/// The internal tenant in which nodes record which metrics the other tenants read. No client can use this name.
 pub const USAGE_TENANT: &str = "/usage";
 
 /// Longest tenant name in bytes.

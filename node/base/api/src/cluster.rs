@@ -8,7 +8,7 @@ use quorate_proto::v1::{CheckStopResponse, ClusterHealth};
 
 use crate::{ApiError, Cardinality, HeadStats, Limit, NoReport, NodeReport};
 
-/// What this node knows of the cluster, and what each node says of itself.
+/// The cluster's status as this node sees it, together with each node's report of its own state.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Overview {
     /// The status as this node sees it.
@@ -76,7 +76,7 @@ pub struct GroupStatus {
     pub flushed_index: u64,
     /// The number of series in the local replica.
     pub series: u64,
-    /// The Raft role of the local replica: `leader`, `follower`.
+    /// The Raft role of the local replica, such as `leader` or `follower`.
     pub state: String,
 }
 
@@ -109,7 +109,7 @@ pub struct GroupChecksum {
 /// The limits in force.
 #[derive(Debug, Clone)]
 pub struct LimitsInForce {
-    /// One for each of [`LIMITS`](crate::LIMITS).
+    /// The value of each limit in [`LIMITS`](crate::LIMITS).
     pub limits: Vec<LimitValue>,
     /// Tenants that have limits of their own.
     pub tenants: Vec<String>,
@@ -144,7 +144,7 @@ pub trait ClusterApi: Send + Sync {
     /// Returns the status with a recent report of every node. A node that doesn't answer in time is listed with an
     /// error.
     fn overview(&self) -> BoxFuture<'_, Result<Arc<Overview>, ApiError>>;
-    /// What is wrong with the cluster. It needs no quorum.
+    /// Returns the cluster's problems. This needs no quorum.
     fn health(&self) -> BoxFuture<'_, Result<ClusterHealth, ApiError>>;
     /// Whether these nodes can be stopped together now.
     fn check_stop(&self, nodes: BTreeSet<u64>) -> BoxFuture<'_, Result<CheckStopResponse, ApiError>>;
@@ -159,12 +159,13 @@ pub trait ClusterApi: Send + Sync {
     fn transfer_leader(&self, group: u32, to_node: u64) -> BoxFuture<'_, Result<(), ApiError>>;
     /// Returns the limits in force for all tenants, or for one.
     fn limits(&self, tenant: Option<&str>) -> Result<LimitsInForce, ApiError>;
-    /// Changes limits, and returns those that are then in force. Completes once every shard applies them.
+    /// Changes limits, and returns the limits that are then in force. Completes when every shard has applied them.
     fn set_limits(
         &self,
         changes: LimitChanges,
         record: crate::Change,
     ) -> BoxFuture<'_, Result<LimitsInForce, ApiError>>;
-    /// Lets nodes write the newest formats that all of them know, and returns their level. This can't be undone.
+    /// Lets nodes write the newest formats that all of them support, and returns the new format level. This can't be
+    /// undone.
     fn finalize(&self) -> BoxFuture<'_, Result<u32, ApiError>>;
 }

@@ -14,7 +14,7 @@ pub struct ApiError {
     pub code: ErrorCode,
     /// The message for the caller. It says what was expected or what is missing.
     pub message: String,
-    /// How long to wait before a retry. For a retryable code without it, frontends advise one second.
+    /// How long to wait before a retry. If this is `None` and the code is retryable, frontends advise one second.
     pub retry_after_ms: Option<u64>,
 }
 
@@ -34,8 +34,8 @@ impl ApiError {
         ApiError::new(ErrorCode::NoQuorum, message)
     }
 
-    /// Rewrites the message for a read of `what`, such as "samples", whose group has no quorum. The group's number
-    /// would mean nothing to a client.
+    /// Replaces the message by one for a read that failed because a group has no quorum. The new message names the
+    /// data, `what`, such as "samples", because the group's number would mean nothing to a client.
     pub fn without_majority(self, what: &str) -> ApiError {
         let message = format!(
             "no majority of the nodes that store these {what} responds; `quorate cluster status` shows which are down, \

@@ -10,7 +10,7 @@ use crate::ApiError;
 
 /// How long senders are asked to wait when the bound is reached, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
-/// A charge of at most this size may use a budget's reserve. Nearly all queries are that small.
+/// The largest charge that counts as small, and so may use a budget's reserve. Nearly all queries are below this size.
 const SMALL_BYTES: u64 = 16 << 10;
 /// The reserve is the budget divided by this number.
 const BYTES_PER_RESERVED_BYTE: u64 = 8;
@@ -24,7 +24,8 @@ pub struct BytesInFlight {
 #[derive(Debug)]
 struct Budget {
     limit: u64,
-    /// The part of `limit` that is reserved for small charges. A request that is nearly alone may use it too.
+    /// The part of `limit` that is reserved for small charges. A large request may use the reserve too, if all other
+    /// requests together hold at most `SMALL_BYTES`.
     reserve: u64,
     used: AtomicU64,
 }
@@ -35,13 +36,14 @@ impl BytesInFlight {
         BytesInFlight::of(limit, 0)
     }
 
-    /// A budget that keeps a reserve for small requests, so that one tenant's large ones can't lock all others out.
+    /// Creates a budget that keeps a reserve for small requests, so that one tenant's large requests can't lock out all
+    /// other tenants.
     pub fn with_reserve(limit: u64) -> BytesInFlight {
         BytesInFlight::of(limit, limit / BYTES_PER_RESERVED_BYTE)
     }
 
-    /// Creates a budget in which concurrent requests get only `shared` bytes together. A request that is small or
-    /// nearly alone may still use the whole `limit`.
+    /// Creates a budget in which concurrent requests get only `shared` bytes together. A request may still use the
+    /// whole `limit` if it is small, or if the other requests hold almost nothing.
     pub fn shared_up_to(limit: u64, shared: u64) -> BytesInFlight {
         BytesInFlight::of(limit, limit.saturating_sub(shared))
     }
@@ -90,7 +92,8 @@ impl Charge {
         let budget = &self.budget;
         let is_small = self.bytes.saturating_add(bytes) <= SMALL_BYTES;
         let limit = |used: u64| {
-            // A request that is nearly alone may use the reserve too, or the largest one would never fit.
+            // If the other requests hold almost nothing, this request may use the reserve too. Otherwise the largest
+            // allowed request would never fit.
             let is_alone = used - self.bytes <= SMALL_BYTES;
             budget.limit - if is_small || is_alone { 0 } else { budget.reserve }
         };

@@ -9,7 +9,8 @@ use quorate_series::Matcher;
 
 use crate::ApiError;
 
-/// Shorter texts without regular expressions are parsed in microseconds.
+/// The longest text that is parsed directly on an async worker. Such a text takes microseconds to parse, unless it has
+/// regular expressions.
 const QUICK_BYTES: usize = 4 << 10;
 
 /// The queue for texts that are parsed on blocking threads. Without it, a flood of such texts would take all blocking
@@ -29,7 +30,8 @@ pub fn is_quick(text: &str) -> bool {
     text.len() <= QUICK_BYTES && !text.contains('~')
 }
 
-/// Parses at once if that is quick, else on a blocking thread: compiling regular expressions can take a second.
+/// Parses on the current thread if that is quick, and otherwise on a blocking thread, because compiling regular
+/// expressions can take a second.
 pub async fn parse<T: Send + 'static>(
     tenant: &str,
     is_quick: bool,
@@ -59,7 +61,7 @@ pub async fn parse_admitted<T: Send + 'static>(
         .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
 }
 
-/// Parses a query of which only the selectors matter, and returns the matchers of each.
+/// Parses a query, and returns only the matchers of each of its selectors.
 pub async fn parse_for_selectors(
     tenant: &str,
     query: String,

@@ -23,14 +23,14 @@ pub struct GroupPush<'a> {
     pub ttl_ms: Option<i64>,
 }
 
-/// A group in a list. Times are ms since the Unix epoch, 0 for never.
+/// A group as it appears in the list of groups. Times are milliseconds since the Unix epoch, and 0 means never.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushedGroup {
     /// The labels that identify the group.
     pub key: GroupingKey,
     /// The time of the last accepted push.
     pub pushed_ms: i64,
-    /// The time of the last push that contradicted itself or the group.
+    /// The time of the last push that was refused because it was inconsistent in itself or with the group.
     pub failed_ms: i64,
     /// The names of the group's metrics, each with the time at which it was pushed.
     pub families: Vec<(String, i64)>,
@@ -47,6 +47,6 @@ pub trait PushgatewayApi: Send + Sync {
         push: Option<GroupPush<'a>>,
     ) -> BoxFuture<'a, Result<WriteReport, ApiError>>;
 
-    /// A tenant's groups, with every change that was acknowledged.
+    /// Returns a tenant's groups. The result includes every change that was acknowledged.
     fn groups<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, Result<Vec<PushedGroup>, ApiError>>;
 }

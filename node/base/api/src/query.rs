@@ -17,9 +17,9 @@ use crate::{ApiError, Caller};
 pub enum ReadLevel {
     /// Every write acknowledged before the query began is visible on every shard it touches.
     Linearizable,
-    /// No replica that is read is staler than the bound.
+    /// No replica that is read is staler than `ReadOptions::max_staleness_ms`.
     Bounded,
-    /// Whatever a replica has.
+    /// The read returns whatever a replica has, however stale that is.
     Local,
 }
 
@@ -40,7 +40,8 @@ impl ReadLevel {
     }
 }
 
-/// What a query wants of the replicas it reads. `None` is the node's configured default.
+/// The options of a read, such as the freshness that it requires. In a field, `None` selects the node's configured
+/// default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ReadOptions {
     /// The consistency level.
@@ -63,7 +64,7 @@ pub struct InstantParams {
     pub query: String,
     /// Milliseconds since the Unix epoch.
     pub time_ms: i64,
-    /// `None` is the configured lookback.
+    /// The lookback in milliseconds. `None` selects the configured lookback.
     pub lookback_ms: Option<i64>,
     /// The consistency and other options of the read.
     pub read: ReadOptions,
@@ -80,7 +81,7 @@ pub struct RangeParams {
     pub end_ms: i64,
     /// Resolution in milliseconds.
     pub step_ms: i64,
-    /// `None` is the configured lookback.
+    /// The lookback in milliseconds. `None` selects the configured lookback.
     pub lookback_ms: Option<i64>,
     /// The consistency and other options of the read.
     pub read: ReadOptions,
@@ -89,14 +90,14 @@ pub struct RangeParams {
 /// The parameters of a request for series, label names or label values.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MetaParams {
-    /// PromQL selectors; a series counts when it matches any. Empty: all series.
+    /// PromQL selectors. A series is selected if it matches any of them. An empty list selects all series.
     pub matches: Vec<String>,
     /// Milliseconds since the Unix epoch.
     pub start_ms: i64,
     /// Milliseconds since the Unix epoch, inclusive.
     pub end_ms: i64,
-    /// The callee may stop once it has this many results; the frontend asks for one more than it will
-    /// return, to know that there were more.
+    /// The number of results after which the implementation may stop. The frontend asks for one more result than it
+    /// will return, so that it knows whether the list is truncated.
     pub max_results: Option<usize>,
     /// The consistency and other options of the read.
     pub read: ReadOptions,
@@ -162,13 +163,13 @@ pub struct RawSeries {
     pub samples: SampleColumns,
 }
 
-/// A part of a streamed answer is closed once it has this many samples.
+/// The number of samples at which a part of a streamed response is closed.
 pub const SAMPLES_PER_PART: usize = 64 * 1024;
 
 /// A part of a streamed answer.
 #[derive(Debug, Clone)]
 pub struct RawPart {
-    /// Series, each whole.
+    /// The series in this part. A series is never split across parts.
     pub series: Vec<RawSeries>,
     /// The report of what was read. Only the last part has it.
     pub report: Option<ReadReport>,
@@ -179,9 +180,9 @@ pub struct RawPart {
 pub struct QueryResponse<T> {
     /// The answer itself.
     pub value: T,
-    /// For the user: the result may be wrong.
+    /// Warnings for the user, which say that the result may be wrong.
     pub warnings: Vec<String>,
-    /// For the user: the expression may not be what was meant.
+    /// Notes for the user, which say that the expression may not do what was meant.
     pub infos: Vec<String>,
     /// What was read.
     pub report: ReadReport,
@@ -241,7 +242,7 @@ pub struct QueryCost {
 pub struct ReadReport {
     /// The consistency level that the read met.
     pub level: ReadLevel,
-    /// One for each replica read.
+    /// One item for each replica that was read.
     pub shards: Vec<ShardRead>,
 }
 
@@ -256,7 +257,8 @@ pub struct ShardRead {
     pub applied_before: u64,
     /// The applied log index after the replica was last read.
     pub applied_after: u64,
-    /// Upper bound of the age of what was read: 0 for linearizable, `None` when unknown.
+    /// An upper bound on the staleness of the data that was read. It is 0 for a linearizable read, and `None` if
+    /// unknown.
     pub staleness_ms: Option<u64>,
 }
 
@@ -265,7 +267,7 @@ impl ShardRead {
     pub fn include(&mut self, other: ShardRead) {
         self.applied_before = self.applied_before.min(other.applied_before);
         self.applied_after = self.applied_after.max(other.applied_after);
-        // An unknown age has no upper bound.
+        // If either staleness is unknown, the combined staleness is unknown too.
         let ages = self.staleness_ms.zip(other.staleness_ms);
         self.staleness_ms = ages.map(|(own, other)| own.max(other));
     }

@@ -28,7 +28,7 @@ impl Readiness {
         }
     }
 
-    /// Everything that is waited for, one reason a line; empty when ready.
+    /// Returns every reason for which the node is still waiting, one per item. The list is empty if the node is ready.
     pub fn pending(&self) -> Vec<String> {
         self.waits
             .lock()

@@ -13,9 +13,10 @@ use crate::{ApiError, BytesInFlight, Charge};
 /// [`MAX_TENANT_BYTES`].
 const BUDGET_PER_TENANT_BYTE: u64 = 16;
 const MAX_TENANT_BYTES: u64 = 256 << 20;
-/// The responses of all tenants together may take this many times as much as those of one.
+/// The ratio between the budget for the responses of all tenants together and the budget of one tenant.
 const SHARES: u64 = 2;
-/// A response up to this size mostly fits into the buffers of its socket, so it isn't held for long.
+/// The largest response that isn't charged. A response of this size mostly fits into the buffers of its socket, so its
+/// memory isn't held for long.
 const SMALL_RESPONSE_BYTES: usize = 256 << 10;
 
 /// The memory of the responses that are being sent. Clones share it.
@@ -100,7 +101,8 @@ impl ResponseBudget {
 }
 
 impl ResponseCharge {
-    /// Adds `bytes`. A response of any size fits if its tenant has few other responses.
+    /// Adds `bytes` to the charge. The charge is capped, so a response of any size fits if its tenant's other responses
+    /// hold little memory.
     pub fn grow(&mut self, bytes: u64) -> Result<(), ApiError> {
         let busy = |whose: &str, limit: u64, mut error: ApiError| {
             error.message = format!(

@@ -22,7 +22,7 @@ pub struct ParsedQuery {
 }
 
 impl ParsedQuery {
-    /// Parses a query. Regular expressions can make this slow.
+    /// Parses a query. This can be slow if the query has regular expressions.
     pub fn parse(text: String, features: Features) -> Result<ParsedQuery, ParseError> {
         let expr = parse_with(&text, features)?;
         Ok(ParsedQuery { text, expr, features })
@@ -65,8 +65,8 @@ pub trait RuleQueries: Send + Sync {
         false
     }
 
-    /// Answers each query, in order. All see every write that was acknowledged before the call. An error means that
-    /// the cluster can't answer at the moment.
+    /// Evaluates each query, and returns the results in the same order. Every query sees all writes that were
+    /// acknowledged before the call. An error means that the cluster can't answer at the moment.
     fn evaluate_all(
         &self,
         tenant: Arc<str>,

@@ -12,7 +12,8 @@ pub enum Shortage {
 }
 
 impl Shortage {
-    /// What is wrong, for a sentence whose subject is the node.
+    /// Describes the shortage as the rest of a sentence that begins with the node, such as "has less free disk space
+    /// than disk_reserve_bytes".
     pub fn predicate(self) -> &'static str {
         match self {
             Shortage::MemoryForRecords => {
@@ -23,7 +24,7 @@ impl Shortage {
         }
     }
 
-    /// What an operator can do about it, as a sentence without its full stop.
+    /// Returns what an operator can do about the shortage, as a sentence without its full stop.
     pub fn remedy(self) -> &'static str {
         match self {
             Shortage::MemoryForRecords | Shortage::Memory => {
@@ -34,7 +35,8 @@ impl Shortage {
     }
 }
 
-/// Whether a disk has less than twice its reserve free. The node then purges its Raft logs early, and the status warns.
+/// Whether the free space of a disk is less than twice its reserve. The node then purges its Raft logs early, and the
+/// status shows a warning.
 pub fn is_disk_low(free_bytes: u64, reserve_bytes: u64) -> bool {
     free_bytes / 2 < reserve_bytes
 }

@@ -13,7 +13,7 @@ use crate::{ApiError, Caller, LentBatch};
 pub struct WriteReport {
     /// Samples newly stored.
     pub stored: u64,
-    /// Samples that were there already with the same bits.
+    /// The samples that were already stored with a bit-identical value.
     pub duplicates: u64,
     /// How many of the stored and duplicate samples are native histograms.
     pub histograms: u64,
@@ -116,7 +116,7 @@ pub struct WriteOutcome {
 }
 
 impl WriteOutcome {
-    /// Adds the result of another part of the write. The first failure stays.
+    /// Adds the result of another part of the write. If several parts have failed, the first failure is kept.
     pub fn add(&mut self, part: WriteOutcome) {
         self.report.add(part.report);
         self.receipts.extend(part.receipts);

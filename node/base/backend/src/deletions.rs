@@ -7,7 +7,7 @@ use quorate_records_api::Deletion;
 
 /// The most traces that one deletion may name.
 const MAX_DELETED_TRACES: usize = 1_000;
-/// An audit record lists at most this many ids, and at most `MAX_RECORDED_CHARS` characters of a query.
+/// The maximum number of ids that an audit record lists. A query is cut off after `MAX_RECORDED_CHARS` characters.
 const MAX_RECORDED_IDS: usize = 10;
 const MAX_RECORDED_CHARS: usize = 1_000;
 

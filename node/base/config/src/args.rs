@@ -38,7 +38,7 @@ pub struct ServerArgs {
 }
 
 impl ServerArgs {
-    /// Reads the file, the environment and the flags. The error lists every error, a line each.
+    /// Reads the file, the environment and the flags. A failure lists all errors, one per line.
     pub fn load(&self) -> anyhow::Result<Loaded> {
         self.load_keys("")
     }

@@ -9,16 +9,16 @@ pub enum Origin {
     File {
         /// The file's name.
         file: String,
-        /// From 1.
+        /// The line number, counting from 1.
         line: u64,
-        /// From 1.
+        /// The column number, counting from 1.
         column: u64,
     },
     /// As an environment variable.
     Environment(String),
     /// As a flag.
     Flag(String),
-    /// Nowhere.
+    /// The value wasn't given, so the default applies.
     Default,
 }
 
@@ -35,7 +35,7 @@ impl fmt::Display for Origin {
 /// An error or a warning about the configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Diagnostic {
-    /// Where to look.
+    /// Where the value was given.
     pub origin: Origin,
     /// The key, e.g. `peers[1].grpc`; empty for the file as a whole.
     pub key: String,

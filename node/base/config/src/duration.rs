@@ -13,9 +13,9 @@ const UNITS: [(&str, u64); 7] = [
     ("ms", 1),
 ];
 
-/// Parses a Prometheus duration: whole numbers with the units `y w d h m s ms`, each at most once and
-/// from large to small. `0` needs no unit. `None` for anything else, and for what doesn't fit in
-/// 64 bits of milliseconds as a signed number.
+/// Parses a Prometheus duration: whole numbers with the units `y w d h m s ms`, each at most once and from large to
+/// small. `0` needs no unit. Returns `None` for any other text, and if the number of milliseconds doesn't fit in an
+/// `i64`.
 pub fn parse(text: &str) -> Option<Duration> {
     if text == "0" {
         return Some(Duration::ZERO);

@@ -1,4 +1,4 @@
-//! What follows from the declarations of the keys: their list, and the commented example file.
+//! The list of all keys and the commented example file. Both are generated from the declarations of the keys.
 
 use super::setting::{Item, Visit};
 use crate::sections::Config;
@@ -54,7 +54,7 @@ pub fn declared_keys() -> Vec<Key> {
     keys
 }
 
-/// Every key and its value, as it is in force.
+/// Returns every key with its effective value.
 pub fn effective(config: &Config) -> Vec<(String, String)> {
     let mut found = Vec::new();
     config.clone().visit("", &[], &mut |Item { path, setting, .. }| {

@@ -1,6 +1,6 @@
 //! A label that a source adds to all its log lines.
 
-/// It is written as `NAME=VALUE`.
+/// An extra label as name and value. It is written as `NAME=VALUE`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExtraLabel(pub (String, String));
 
@@ -16,7 +16,7 @@ impl std::fmt::Display for ExtraLabel {
     }
 }
 
-/// Splits `NAME=VALUE`, if it has both.
+/// Splits `NAME=VALUE`. Returns `None` if the name or the value is missing.
 pub(super) fn pair(text: &str) -> Option<(String, String)> {
     let (name, value) = text.split_once('=')?;
     (!name.is_empty() && !value.is_empty()).then(|| (name.into(), value.into()))

@@ -5,7 +5,7 @@ use quorate_yaml::{Node, Value};
 
 use crate::setting::{Problem, Setting, leaf, wrong};
 
-/// Each is written as `GROUP=ROLE@TENANT`. A group may have several.
+/// Pairs of a group and a role. Each pair is written as `GROUP=ROLE@TENANT`. A group may have several roles.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupRoles(pub Vec<(String, Scope)>);
 

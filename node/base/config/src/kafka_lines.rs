@@ -5,10 +5,11 @@ use quorate_ingest::lines::{LineContext, LineFormat, LineLimits};
 use super::extra_label::pair;
 use super::setting::wrong;
 
-/// The most extra labels of a topic. It leaves room for the labels in the messages.
+/// The maximum number of extra labels of a topic. The limit leaves room for the labels that the messages themselves
+/// carry.
 const MAX_EXTRA_LABELS: usize = 32;
 
-/// What stands in brackets after a format, as in `json_logs[message=msg&extra_label=env=prod]`.
+/// The options in brackets after the name of a format, as in `json_logs[message=msg&extra_label=env=prod]`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LineOptions {
     /// The parameters of the decoder.
@@ -56,7 +57,7 @@ impl LineOptions {
     }
 }
 
-/// With their brackets, or nothing if there are none.
+/// Formats the options with their brackets. Writes nothing if there are no options.
 impl std::fmt::Display for LineOptions {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let parameters = self

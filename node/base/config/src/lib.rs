@@ -1,8 +1,8 @@
-//! The configuration of `quorate server`: one declaration of every key, from which the file's reader,
-//! the flags, the environment variables and the commented example follow.
+//! The configuration of `quorate server`. Every key is declared once. The parser of the file, the flags, the
+//! environment variables and the commented example are all derived from that declaration.
 //!
-//! A value comes from its flag, else its environment variable, else the file, else the default. Every
-//! error is reported, with its location, and all at once: see [`load`].
+//! A flag overrides an environment variable, which overrides the file, which overrides the default. All errors are
+//! reported at once, each with its location: see [`load`].
 
 mod args;
 mod check;

@@ -57,11 +57,11 @@ pub fn show_limit(limit: &Limit, value: u64) -> String {
     }
 }
 
-/// A limit's value for the command line and the web UI, with a word where 0 turns the limit off.
+/// Formats a limit's value for the command line and the web UI. If 0 turns the limit off, 0 is shown as a word.
 pub fn show_limit_to_people(name: &str, is_time: bool, value: u64) -> String {
     match (is_time, value) {
         (true, 0) if name == MAX_QUERY_RANGE.name => "none".to_owned(),
-        // With "none", it would seem that nothing is local.
+        // A local retention shows "off", because "none" would suggest that no data is kept locally.
         (true, 0) if LocalRetention::named(name).is_some() => "off".to_owned(),
         (true, ms) => duration::format_ms(ms),
         (false, 0) => "none".to_owned(),

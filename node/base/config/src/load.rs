@@ -1,4 +1,4 @@
-//! Brings the sources together and collects every error with its location.
+//! Merges the file, the environment and the flags, and collects every error with its location.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub struct Sources<'a> {
 pub struct Loaded {
     /// The values.
     pub config: Config,
-    /// By key; a key without an entry has its default.
+    /// Where each key's value was given. A key without an entry has its default.
     pub origins: BTreeMap<String, Origin>,
     /// Settings that are valid, but probably not intended.
     pub warnings: Vec<Diagnostic>,
@@ -44,8 +44,8 @@ pub fn environment_variable(key: &str) -> String {
     format!("QUORATE_{}", key.replace('.', "_").to_ascii_uppercase())
 }
 
-/// Reads a configuration. A failure has at least one error. The errors are sorted by where their values were given, and
-/// those of the file by their position in it.
+/// Reads a configuration. A failure has at least one error. The errors are sorted by the source of their values, and
+/// errors in the file are sorted by their position.
 pub fn load(sources: &Sources<'_>) -> Result<Loaded, Vec<Diagnostic>> {
     load_keys(sources, "")
 }
@@ -85,7 +85,7 @@ struct Loader {
     origins: BTreeMap<String, Origin>,
     /// Keys whose given value can't be read; checks that depend on them are skipped.
     bad: Vec<String>,
-    /// The file is not valid YAML, so no check can run.
+    /// Whether the file is invalid YAML, in which case no check can run.
     unreadable: bool,
     errors: Vec<Diagnostic>,
 }
@@ -152,7 +152,7 @@ impl Loader {
         }
     }
 
-    /// Splits the document into values by key, going down where a section is expected.
+    /// Splits the document into values by key. It recurses into the keys that are sections.
     fn flatten<'a>(
         &mut self,
         file: &str,
@@ -291,7 +291,7 @@ fn unknown_key(key: &str) -> String {
     }
 }
 
-/// Levenshtein distance in bytes. Both arguments are short: keys.
+/// Returns the Levenshtein distance in bytes. Both arguments are configuration keys, so they are short.
 fn edits(left: &str, right: &str) -> usize {
     let mut row: Vec<usize> = (0..=right.len()).collect();
     for (above, from) in left.bytes().enumerate() {

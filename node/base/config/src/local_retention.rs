@@ -12,13 +12,13 @@ use crate::duration::format_ms;
 const DAY_MS: u64 = 86_400_000;
 /// Samples are archived by whole days, so the shortest `local_retention` is one day.
 pub const MIN_SAMPLES_MS: u64 = DAY_MS;
-/// The history of `anomaly_score` and `forecast` is two weeks that end up to three hours ago.
+/// How far back `anomaly_score` and `forecast` read, rounded up. They read two weeks that end up to three hours ago.
 const HISTORY_MS: u64 = 15 * DAY_MS;
 
-/// The limits that say where the data of a signal is.
+/// The two limits that decide how long the data of a signal stays on the nodes, and how long it is kept at all.
 #[derive(Debug, Clone, Copy)]
 pub struct LocalRetention {
-    /// What messages call the data.
+    /// The name of the data in messages.
     pub signal: &'static str,
     /// The limit for how long the data stays on the nodes.
     pub limit: &'static Limit,
@@ -96,7 +96,8 @@ impl LocalRetention {
             return Vec::new();
         }
         if local_ms >= retention_ms {
-            // Only for samples is the cluster's retention also the longest one of a tenant.
+            // A tenant can't keep samples for longer than the cluster's retention, but it can keep spans and lines for
+            // longer. So only their warnings mention an exception.
             let exception = if self.is_of_samples() {
                 ""
             } else {

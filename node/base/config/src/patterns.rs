@@ -42,7 +42,8 @@ pub fn matching(folder: &Path, pattern: &Path) -> anyhow::Result<Vec<PathBuf>> {
         let name = compile(&part.as_os_str().to_string_lossy())
             .with_context(|| format!("{} is no pattern", pattern.display()))?;
         for above in std::mem::take(&mut found) {
-            // Kubernetes keeps the files of a volume a second time, in folders such as `..data`.
+            // Names that begin with `..` are skipped, because Kubernetes keeps a second copy of a volume's files in
+            // folders such as `..data`.
             let is_like = |own: &str| name.matches(own) && !own.starts_with("..");
             let entries = names_in(&above)?.into_iter();
             found.extend(
@@ -61,7 +62,7 @@ pub fn matching(folder: &Path, pattern: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// The names in a folder, sorted; none if it is no folder.
+/// Returns the names in a folder, sorted. The list is empty if the path isn't a folder.
 pub fn names_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let context = || format!("can't list {}", folder.display());
     let entries = match std::fs::read_dir(Path::new(".").join(folder)) {

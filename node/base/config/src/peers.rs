@@ -9,9 +9,9 @@ use quorate_yaml::{Node, Value};
 pub struct Peer {
     /// Its `node_id`.
     pub id: u64,
-    /// Where its gRPC is reached.
+    /// The address of the node's gRPC port.
     pub grpc: HostPort,
-    /// Where its HTTP is reached.
+    /// The address of the node's HTTP port.
     pub http: Option<HostPort>,
     /// Its failure domain.
     pub zone: Option<String>,
@@ -19,7 +19,7 @@ pub struct Peer {
     pub weight: Option<f64>,
 }
 
-/// Most nodes in a configuration.
+/// The maximum number of nodes in a configuration.
 const MAX_PEERS: usize = 1_024;
 const PEER: &str = "a mapping with id, grpc and, if wanted, http, zone and weight";
 const NODE_ID: &str = "a node id, a whole number from 1";

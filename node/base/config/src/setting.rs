@@ -13,10 +13,10 @@ pub(super) trait Setting {
     fn set(&mut self, text: &str) -> Result<(), String>;
     /// The value as it would be written in the file.
     fn show(&self) -> String;
-    /// What [`Setting::set`] takes, as in "expected …".
+    /// Describes the values that [`Setting::set`] accepts, for a message that begins with "expected".
     fn expected(&self) -> &'static str;
-    /// Takes the value from the file. Only values that aren't scalars need to override the default implementation. Each
-    /// problem is pushed with the node that it is about.
+    /// Sets the value from a YAML node of the file. Only values that aren't scalars need to override the default
+    /// implementation. Each problem is added to `problems`, with the position of the YAML node that it concerns.
     fn set_node(&mut self, node: &Node, problems: &mut Vec<Problem>) {
         match node.scalar() {
             Some(text) => {
@@ -35,7 +35,7 @@ pub(super) trait Setting {
 /// What is wrong at one place of the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Problem {
-    /// Below the key, e.g. `[2].grpc`; empty for the key itself.
+    /// The path of the problem within the key's value, e.g. `[2].grpc`. It is empty for the value as a whole.
     pub(super) path: String,
     /// Line in the file, from 1.
     pub(super) line: u64,
@@ -46,7 +46,7 @@ pub(super) struct Problem {
 }
 
 impl Problem {
-    /// A problem with all of `node`.
+    /// Returns a problem that concerns the YAML node `node` as a whole.
     pub(super) fn at(node: &Node, message: String) -> Problem {
         Problem {
             path: String::new(),
@@ -59,7 +59,7 @@ impl Problem {
 
 /// One key or section, as [`Visit::visit`] reports it.
 pub(super) struct Item<'a> {
-    /// From the root, e.g. `write.balance`.
+    /// The full path of the key or section, e.g. `write.balance`.
     pub(super) path: &'a str,
     /// The lines of the doc comment, each with its leading space.
     pub(super) doc: &'a [&'static str],

@@ -8,7 +8,7 @@ use crate::local_retention;
 /// A retention that a change of limits shortens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Shortening {
-    /// What messages call the data.
+    /// The name of the data in messages.
     pub signal: &'static str,
     /// The retention's limit.
     pub limit: &'static Limit,

@@ -1,4 +1,4 @@
-//! What the configuration takes, and every way to get it wrong.
+//! Tests which configurations are accepted, and every way to get one wrong.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ fn read(text: &str) -> Result<Loaded, Vec<Diagnostic>> {
     })
 }
 
-/// A single node, to which tests add what they are about.
+/// The configuration of a single node. Each test appends the keys that it examines.
 const ONE: &str = "node_id: 1\nreplication_factor: 1\n";
 
 fn errors(text: &str) -> Vec<String> {
@@ -596,7 +596,7 @@ fn flags_reach_their_keys() {
     ServerArgs::augment_args(clap::Command::new("server")).debug_assert();
 }
 
-/// Every command builds the parser at its start.
+/// Building the parser must be cheap, because every command does it at startup.
 #[test]
 fn building_the_parser_costs_the_same_for_each_flag() {
     let before = quorate_allocations::allocations();

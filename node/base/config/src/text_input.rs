@@ -14,12 +14,12 @@ enum Form {
     Utf16 { big_endian: bool },
 }
 
-/// Gives UTF-8 whatever the form of `input`, without a byte-order mark. What claims to be UTF-8 is passed on as it is
-/// and still has to be checked.
+/// A reader that converts `input` from any supported encoding to UTF-8, without a byte-order mark. Input that seems to
+/// be UTF-8 is passed on unchanged, so the caller still has to validate it.
 #[derive(Debug)]
 pub struct TextInput<R> {
     input: R,
-    /// Known once the first bytes are there.
+    /// The encoding, or `None` until the first bytes have been read.
     form: Option<Form>,
     raw: Vec<u8>,
     /// Decoded bytes. Those before `given` were already returned.
@@ -50,7 +50,7 @@ impl<R: Read> TextInput<R> {
         self.ended = read? == 0;
         let form = match self.form {
             Some(form) => form,
-            // A byte-order mark has up to three bytes.
+            // Wait for more input, because a byte-order mark has up to three bytes.
             None if self.raw.len() < 3 && !self.ended => return Ok(()),
             None => {
                 let (form, mark_bytes) = recognise(&self.raw)?;
@@ -76,7 +76,7 @@ impl<R: Read> TextInput<R> {
             }
         };
         let (mut pairs, rest) = self.raw.as_chunks::<2>();
-        // The other half of the last character may be still to come.
+        // Hold back a high surrogate at the end, because the second half of its character may not have arrived yet.
         if let Some((last, before)) = pairs.split_last()
             && !self.ended
             && (0xd800..0xdc00).contains(&unit(last))
@@ -128,7 +128,8 @@ fn recognise(first: &[u8]) -> io::Result<(Form, usize)> {
                 "the input is compressed; unpack it first, with zstdcat for example",
             ));
         }
-        // No text that we read begins with a zero character: this is ASCII in UTF-16 without a mark.
+        // No text that we read begins with a zero character. So a zero in the first two bytes means an ASCII character
+        // in UTF-16 without a byte-order mark.
         [0, 1..=255, ..] => (utf16(true), 0),
         [1..=255, 0, ..] => (utf16(false), 0),
         _ => (Form::Utf8, 0),
@@ -167,7 +168,7 @@ pub fn line_text(line: u64, bytes: &[u8]) -> io::Result<&str> {
     std::str::from_utf8(bytes).map_err(|_| not_utf8(line, bytes))
 }
 
-/// Returns the error for a line that isn't UTF-8. `bytes` is the line, and perhaps more.
+/// Returns the error for a line that isn't UTF-8. `bytes` begins with that line, and may include later text.
 fn not_utf8(line: u64, bytes: &[u8]) -> io::Error {
     let valid = match std::str::from_utf8(bytes) {
         Ok(all) => all,
@@ -188,7 +189,7 @@ fn broken(what: &str) -> io::Error {
 mod tests {
     use super::*;
 
-    /// Gives a few bytes at a time, as pipes may.
+    /// A reader that returns only a few bytes at a time, as pipes may.
     struct Slowly<'a>(&'a [u8], usize);
 
     impl Read for Slowly<'_> {

@@ -9,7 +9,7 @@ pub fn parse_timestamp(text: &str) -> Result<i64, String> {
     let expected = || "expected a time like 2026-11-21T12:00:00Z or 1763726400.5 (Unix seconds)".to_owned();
     if let Ok(seconds) = text.parse::<f64>() {
         let ms = (seconds * 1_000.0).round();
-        // Beyond this a double can't tell milliseconds apart.
+        // Larger values are refused, because an `f64` can't represent them to the millisecond.
         return if ms.abs() < 9e15 {
             Ok(ms as i64)
         } else {

@@ -22,7 +22,7 @@ pub struct CoreMetrics {
     pub groups: Vec<GroupMetrics>,
     /// The link from this node to each other node.
     pub links: Vec<LinkMetrics>,
-    /// The tenants that have a series limit. The source has to keep this list bounded.
+    /// The tenants that have a series limit. The `MetricSource` has to keep this list bounded.
     pub tenants: Vec<TenantMetrics>,
     /// How long the log writer's synced writes took, in seconds.
     pub log_sync: HistogramMetrics,
@@ -41,7 +41,7 @@ pub struct LinkMetrics {
     pub from: u64,
     /// The other node's id.
     pub to: u64,
-    /// Whether this node can connect directly, also if the link is slow.
+    /// Whether this node can connect directly. This is true for a slow link too.
     pub is_up: bool,
     /// Whether the round trip is too long.
     pub is_slow: bool,
@@ -67,7 +67,7 @@ pub struct TenantMetrics {
 /// The values of a counter by reason.
 pub type Reasons = Vec<(&'static str, u64)>;
 
-/// A histogram kept elsewhere.
+/// A snapshot of a histogram that is kept outside the metrics registry.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct HistogramMetrics {
     /// The upper bound of each bucket, and its own count of observations, which is not cumulative. The last bound is
@@ -96,7 +96,7 @@ pub struct GroupMetrics {
     pub committed_index: u64,
     /// Newest entry applied.
     pub applied_index: u64,
-    /// Newest entry that storage holds without the log.
+    /// The newest entry that is flushed, so that storage no longer needs the log for it.
     pub flushed_index: u64,
     /// Newest entry that is gone from the log.
     pub purged_index: u64,
@@ -106,7 +106,7 @@ pub struct GroupMetrics {
     pub active_series: u64,
     /// Memory of samples that aren't flushed, in bytes.
     pub head_bytes: u64,
-    /// The number of generations, which are the sets of stored samples that a full read has to go through.
+    /// The number of generations (blocks). A full read has to go through all of them.
     pub generations: u64,
     /// Samples in storage.
     pub stored_samples: u64,

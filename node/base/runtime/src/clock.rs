@@ -7,7 +7,7 @@ pub trait Clock: Send + Sync + 'static {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
 
-    /// `false` while the clock may differ from those of most other nodes.
+    /// Whether the clock can be trusted. Returns `false` while it may differ from the clocks of most other nodes.
     fn is_trusted(&self) -> bool {
         true
     }

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 const BURST_SECONDS: f64 = 10.0;
 /// Beyond this number of tenants, the buckets of idle ones are dropped.
 const MAX_TENANTS: usize = 10_000;
-/// The longest wait that a sender is advised. After a large request at a low rate, the bucket may need hours to refill.
-/// But the sender should retry sooner, because the limit may be raised.
+/// The longest wait that is advised to a sender. After a large request at a low rate, the bucket may need hours to
+/// refill. The sender should retry sooner than that, because the limit may be raised.
 const MAX_WAIT_MS: f64 = 10_000.0;
 
 /// A token bucket for each tenant that has a limit.
@@ -27,9 +27,9 @@ struct Bucket {
 }
 
 impl RateLimits {
-    /// Takes `tokens` from a tenant's bucket, which refills at `per_second`. A whole request is admitted while any
-    /// tokens are left, so that one larger than the rate can pass. Otherwise `Err` has the milliseconds after which to
-    /// ask again, from 1 to 10,000.
+    /// Takes `tokens` from a tenant's bucket, which refills at `per_second`. A whole request is admitted as long as any
+    /// tokens are left, so that a request that is larger than the bucket can pass too. If no tokens are left, `Err` has
+    /// the milliseconds after which to retry, from 1 to 10,000.
     ///
     /// A `per_second` of 0 means no limit.
     pub fn take(&self, tenant: &str, tokens: u64, per_second: u64, now: Instant) -> Result<(), u64> {
@@ -81,7 +81,7 @@ mod tests {
                 }
             }
         }
-        // 100 s at 1,000 a second, and one burst.
+        // The expected total is 100 s at 1,000 tokens per second, plus one burst.
         assert!((109_900..=110_100).contains(&taken), "{taken}");
         assert!(refused > 0);
         let end = start + Duration::from_secs(100);

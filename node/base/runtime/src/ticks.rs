@@ -13,8 +13,9 @@ pub fn next_tick(period: Duration) -> Sleep {
     tokio::time::sleep_until(now + until_multiple(tick_time(now), period))
 }
 
-/// The time on the grid of [`next_tick`]. It is set to the Unix time once, and is monotonic from then on. So nodes
-/// whose clocks agree share their ticks too, but nothing depends on that.
+/// Converts an instant to the time on the grid of [`next_tick`]. That time is set to the Unix time once, and is
+/// monotonic from then on. So nodes whose clocks agree have the same ticks, although correctness doesn't depend on
+/// this.
 pub fn tick_time(at: Instant) -> Duration {
     static START: OnceLock<(Instant, Duration)> = OnceLock::new();
     let (start, unix_time) = *START.get_or_init(|| (at, unix_time()));

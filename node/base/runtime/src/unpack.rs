@@ -8,25 +8,25 @@ use zstd_safe::{DCtx, InBuffer, OutBuffer};
 
 use crate::off_worker;
 
-/// From this size on, a body takes milliseconds to decompress or decode, so that is done [`off_worker`].
+/// The size from which a body is decompressed or decoded with [`off_worker`], because the work then takes milliseconds.
 pub const LARGE_BODY_BYTES: usize = 256 << 10;
 /// How much is unpacked at a time.
 const STEP_BYTES: u64 = 64 << 10;
-/// How Snappy's format for streams begins.
+/// The magic bytes at the start of Snappy's stream format.
 const SNAPPY_STREAM: &[u8] = b"\xff\x06\0\0sNaPpY";
-/// How a frame of LZ4 begins.
+/// The magic bytes at the start of an LZ4 frame.
 const LZ4_FRAME: &[u8] = b"\x04\x22\x4d\x18";
 
 /// How a body is compressed.
 #[derive(Debug, Clone, Copy)]
 pub enum Encoding {
-    /// One or more members of gzip.
+    /// One or more concatenated gzip members.
     Gzip,
     /// A gzip stream of whole lines that was flushed and not closed.
     FlushedGzip,
-    /// zlib, as HTTP names it.
+    /// The zlib format, which HTTP calls `deflate`.
     Deflate,
-    /// Like `Deflate`, but without zlib's header and checksum, as Loki takes it.
+    /// Like `Deflate`, but without zlib's header and checksum. Loki accepts this form.
     RawDeflate,
     /// Frames of Zstandard.
     Zstd,
@@ -72,7 +72,7 @@ impl Encoding {
         }
         let mut reader = self.reader(body);
         let mut plain = Vec::new();
-        // Returns whether the body has ended.
+        // Decompresses until the output exceeds `bytes` or the body ends. Returns whether the body has ended.
         let mut read_beyond = |bytes: usize| -> Result<bool, A::Error> {
             while plain.len() <= bytes.min(max_bytes) {
                 let read = reader.by_ref().take(STEP_BYTES).read_to_end(&mut plain);
@@ -179,7 +179,8 @@ impl Read for Zstd<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let mut out = OutBuffer::around(into);
         while out.pos() == 0 && (self.in_frame || !self.rest.is_empty()) {
-            // The library also reads formats from before 2016, with code that is not made for untrusted input.
+            // Only frames of the current format are accepted. The library would also read formats from before 2016,
+            // with code that isn't made for untrusted input.
             if !self.in_frame && !self.rest.starts_with(&zstd_safe::MAGICNUMBER.to_le_bytes()) {
                 return Err(io::Error::other("expected a frame"));
             }

@@ -3,7 +3,7 @@
 use quorate_lanes::at_low_priority;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Runs `work` on this thread. If it is `long`, another thread takes over the other tasks of this Tokio worker thread,
+/// Runs `work` on this thread. If `long` is set, another thread takes over the other tasks of this Tokio worker thread,
 /// so that heartbeats are not delayed.
 pub fn off_worker<T>(long: bool, work: impl FnOnce() -> T) -> T {
     let many = |handle: Handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread;
@@ -14,8 +14,8 @@ pub fn off_worker<T>(long: bool, work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// For async code: runs `work` [at low priority](at_low_priority) if it is `long`, while the worker's other tasks keep
-/// running.
+/// Runs `work` from async code. If `long` is set, the work runs [at low priority](at_low_priority), and the worker's
+/// other tasks keep running meanwhile.
 pub fn off_worker_at_low_priority<T: Send>(long: bool, work: impl FnOnce() -> T + Send) -> T {
     if long {
         off_worker(true, || at_low_priority(work))

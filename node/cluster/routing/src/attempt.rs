@@ -57,8 +57,8 @@ impl<F: Future> Attempt<F> {
         .await
     }
 
-    /// Returns the time until the response began. Unlike the time until its end, that depends little on the size of the
-    /// response.
+    /// Returns the time until the response began. This measure depends little on the size of the response, unlike the
+    /// time until the response ended.
     pub(super) fn latency(&self) -> Duration {
         let responded = self.target.responded.get().copied();
         responded.unwrap_or_else(Instant::now) - self.started

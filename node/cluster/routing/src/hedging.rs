@@ -1,5 +1,5 @@
-//! Decides when a slow read is hedged, which means that it is also sent to a second replica. A read is slow once it
-//! exceeds the 95th percentile of recent reads. A budget limits how often that happens.
+//! Decides when a slow read is hedged, which means that it is also sent to a second replica. A read is slow once it has
+//! taken longer than the 95th percentile of recent reads. A budget limits how many reads are hedged.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -10,9 +10,9 @@ const READS_PER_HEDGE: u32 = 20;
 const MAX_SAVED_HEDGES: u32 = 10;
 /// The number of recent reads that the percentile covers.
 const WINDOW_READS: usize = 512;
-/// The percentile is recomputed each time this many reads have been observed. It is unknown until the first time.
+/// The number of reads after which the percentile is recomputed. The percentile is unknown until it is first computed.
 const UPDATE_READS: u32 = 32;
-/// A second request can't gain much on a read that is faster than this.
+/// The shortest delay before a hedge. A second request can't gain much on a read that is faster than this.
 const MIN_DELAY: Duration = Duration::from_millis(5);
 
 /// What a read asks for. The kinds take very different times, so each has its own percentile.
@@ -43,7 +43,7 @@ struct Latencies {
 #[derive(Debug, Default)]
 pub(super) struct Hedging {
     latencies: BTreeMap<ReadKind, Latencies>,
-    /// The budget for hedges, as the number of reads that haven't been spent on one yet.
+    /// The budget for hedges, counted in reads. Each read adds 1, and each hedge costs `READS_PER_HEDGE`.
     saved_reads: u32,
 }
 

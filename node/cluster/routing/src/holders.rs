@@ -13,7 +13,7 @@ pub struct Holders {
     pub(super) preferred: Vec<u64>,
     /// The draining nodes with a voter, and those whose voter is leaving.
     fallback: Vec<u64>,
-    /// The nodes whose link from this one is down, relayed or slow.
+    /// The nodes to which this node's link is down, relayed or slow.
     distant: Vec<u64>,
     /// The unreachable nodes, and those whose replica is damaged.
     doubtful: Vec<u64>,
@@ -87,7 +87,8 @@ impl Holders {
     }
 }
 
-/// Whether a replica in this role answers reads. One that doesn't vote may still be empty.
+/// Whether a replica in this role answers reads. A replica that doesn't vote answers none, because it may still be
+/// empty.
 pub fn serves(role: ReplicaRole) -> bool {
     match role {
         ReplicaRole::Voter | ReplicaRole::Leaving => true,

@@ -27,8 +27,8 @@ pub use holders::{is_preferred, serves};
 /// How long a read is retried while nodes disagree on where its shard is, because they learn of a move at different
 /// times.
 const MOVE_SETTLES_WITHIN: Duration = Duration::from_secs(2);
-/// How long a read is retried if its replicas have to ask the leader themselves. During an election, such a read fails
-/// on all of them.
+/// How long a read is retried if each replica has to ask the leader for the read index. During an election, such a read
+/// fails on all replicas.
 const ELECTION_ENDS_WITHIN: Duration = Duration::from_secs(3);
 /// The backoff between retries after a move or during an election.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(25), Duration::from_millis(200));
@@ -36,7 +36,7 @@ const RETRY: Backoff = Backoff::new(Duration::from_millis(25), Duration::from_mi
 /// How the replica for a read is chosen among the available ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReplicaPolicy {
-    /// This node's own replica while it satisfies the read level, else round robin.
+    /// Use this node's own replica as long as it satisfies the read level, and otherwise use the others round robin.
     LocalFirst,
     /// All replicas are balanced with this strategy, without a preference for the local one.
     Balanced(Strategy),
@@ -70,7 +70,8 @@ impl Failures {
         self.lagging |= error.code == ErrorCode::TooStale;
         self.moved |= error.code == ErrorCode::StaleRing;
         self.overloaded |= error.code == ErrorCode::Overloaded;
-        // A node that is down must not hide that the others can't read the archive.
+        // `ArchiveUnavailable` replaces an earlier error, so that the error of a node that is down doesn't hide that
+        // the other nodes can't read the archive.
         if self.first.is_none() || error.code == ErrorCode::ArchiveUnavailable {
             self.first = Some(error);
         }
@@ -144,8 +145,10 @@ impl Router {
     }
 
     /// Tries the read on one replica after another until one responds. `holders` returns the nodes that currently hold
-    /// a replica. All are tried again if the group has moved meanwhile, if it may be electing a leader, or if a replica
-    /// lags and `may_catch_up` says that a retry is worthwhile.
+    /// a replica.
+    ///
+    /// If all replicas fail, they are all tried again in three cases: the group has moved meanwhile, the group may be
+    /// electing a leader, or a replica lags and `may_catch_up` says that a retry is worthwhile.
     pub async fn read<T, F, C>(
         &self,
         read: GroupRead,
@@ -237,9 +240,11 @@ impl Router {
         balancer.pick_among(self.now_ms(), allowed)
     }
 
-    /// Races a slow attempt against a second one. Returns the attempt to continue with, and its result if it has ended.
+    /// Races a slow attempt against a second attempt. Returns the attempt to continue with, and its result if it has
+    /// ended.
     ///
-    /// The race ends with the first message of either, so a query never holds two responses in its memory.
+    /// The race ends as soon as either attempt receives its first message, so a query never holds two responses in
+    /// memory.
     async fn hedged<T, F: Future<Output = Result<T, ApiError>>>(
         &self,
         kind: ReadKind,
@@ -278,7 +283,8 @@ impl Router {
             ended => {
                 if hedge_won {
                     self.hedges_won.inc();
-                    // Otherwise a replica that always loses would never be measured as slow.
+                    // Record the loser's latency too. Otherwise a replica that always loses would never be measured as
+                    // slow.
                     self.observe(kind, &loser);
                 }
                 if let Some(pick) = &loser.pick {
@@ -291,8 +297,8 @@ impl Router {
         }
     }
 
-    /// Takes the node for a hedge out of `left`, if the budget allows one. It is never this node, because a local read
-    /// can't be canceled.
+    /// Takes the node for a hedge out of `left`, if the budget allows a hedge. A hedge never goes to this node, because
+    /// a local read can't be canceled.
     fn pick_hedge(&self, left: &mut Holders) -> Option<Pick<u64>> {
         let allowed = |node: &u64| *node != self.own && left.preferred.contains(node);
         if !left.preferred.iter().any(allowed) || !self.hedging.as_ref()?.lock().try_spend() {
@@ -315,7 +321,8 @@ impl Router {
             None => balancer.succeeded(pick),
             // This isn't held against the node, because it can still serve the data that isn't archived.
             Some(ErrorCode::ArchiveUnavailable) => balancer.inconclusive(pick),
-            // A node from which one shard has moved still serves the others.
+            // `StaleRing` doesn't count as a failure of the node, because a node from which one shard has moved still
+            // serves its other shards.
             Some(code) if code.retryable() && code != ErrorCode::StaleRing => {
                 balancer.failed(pick, self.now_ms(), rand::random());
             }

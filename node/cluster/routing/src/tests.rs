@@ -206,7 +206,8 @@ async fn a_view_that_stays_outdated_fails_the_read_soon() {
     assert!(started.elapsed() <= MOVE_SETTLES_WITHIN);
 }
 
-/// The p99 of reads whose responses begin after `latency_ms(node, number of the request)`.
+/// Returns the 99th percentile of the latency of reads. Each response begins after `latency_ms(node, number of the
+/// request)`.
 async fn p99(router: &Router, latency_ms: impl Fn(u64, u64) -> u64) -> Duration {
     let requests = Cell::new(0);
     let mut latencies = Vec::new();

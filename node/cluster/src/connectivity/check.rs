@@ -68,7 +68,8 @@ pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> 
         response.inspect_ok(|()| has_responded.store(true, Ordering::Relaxed))
     };
     let pings = join(ping(Connection::New), ping(Connection::Open));
-    // A response on either connection shows that the link works. The other one may be stalled by its own traffic.
+    // The relay is used only if neither ping has had a response yet. A response on one connection shows that the link
+    // works, even if the other connection is stalled by its own traffic.
     let faster_relay = async {
         let relay = find_twice_responding_relay(prober, node).await?;
         (!has_responded.load(Ordering::Relaxed)).then_some(relay)
@@ -93,7 +94,7 @@ pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> 
     } else {
         Reach::Nothing
     };
-    // A relay that carries traffic stays, even if busy nodes can't make a new connection through it in time.
+    // A relay that carries traffic is kept, even if busy nodes can't make a new connection through it in time.
     let relay_works = has_relay && open_responds;
     let is_down = prober.with_link(node, |links| {
         if connects && !relay_works {
@@ -200,8 +201,8 @@ mod tests {
         node
     }
 
-    /// Returns a node whose link to node 3 is in an outage that ends before a ping times out. Node 2 can relay. The
-    /// link's probes were overdue the given numbers of seconds ago.
+    /// Returns a node whose link to node 3 is in an outage that ends before a ping times out. Node 2 can relay.
+    /// `overdue_seconds_ago` lists how many seconds ago each earlier probe was overdue.
     fn in_short_outage(overdue_seconds_ago: &[u64]) -> Node {
         let mut of_relay = Connectivity::new(2);
         of_relay.responded(3, NOW, NOW);

@@ -6,11 +6,11 @@ use quorate_backoff::Backoff;
 use quorate_fault::mutant;
 
 const TIME: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(160));
-/// After working for this long, earlier relapses are forgotten.
+/// The time for which a link or node has to work before its earlier relapses are forgotten.
 const FORGIVEN_AFTER: Duration = Duration::from_secs(600);
 
-/// How long something that has failed has to work before it is trusted again. The time doubles with each relapse, which
-/// is a failure soon after it was trusted again.
+/// Tracks how long a failed link or node has to work before it is trusted again. The time doubles with each relapse. A
+/// relapse is a new failure soon after the link or node was trusted again.
 #[derive(Debug, Default)]
 pub(super) struct HoldDown {
     good_since: Option<Duration>,

@@ -13,8 +13,9 @@ use super::table::Connectivity;
 /// leader. Nodes retry a failed source within 30 s, so when an outage ends, one node always recovers before the others.
 const SOURCE_RECOVERY: Duration = Duration::from_secs(35);
 
-/// Returns how long a drawback has to last before it counts. A link that is down may be about to get a relay, a leader
-/// notices a lost quorum only after a while, and nodes notice a failing source at different moments.
+/// Returns how long a drawback has to last before it counts. The delay has three reasons: a link that is down may be
+/// about to get a relay, a leader notices a lost quorum only after a while, and nodes notice a failing source at
+/// different moments.
 fn min_duration(drawback: Drawback) -> Duration {
     match drawback {
         Drawback::CutOff | Drawback::SlowLinks => Duration::from_millis(900),
@@ -38,7 +39,7 @@ pub struct Candidates<'a> {
     pub group: u32,
     /// Whether a majority of the group responds to this node's heartbeats.
     pub has_quorum: bool,
-    /// The voters that shouldn't lead unless the group depends on it, such as those that drain.
+    /// The voters that shouldn't lead unless the group depends on them, such as the voters on draining nodes.
     pub last_resorts: &'a [u64],
     /// The node that should lead if all are equally good.
     pub preferred: Option<u64>,
@@ -56,7 +57,7 @@ struct Rival {
     /// Whether the voter has been as good as this node for long enough, and can be elected.
     is_steady: bool,
     better_since: Option<Duration>,
-    /// Why this node should hand its groups over to the voter now, if it should.
+    /// The reason why this node should hand its groups over to the voter now, or `None` if it shouldn't.
     outdoes_by: Option<Drawback>,
 }
 
@@ -78,8 +79,8 @@ impl LeaderChoice {
     ) {
         self.own = links.rating(links.own, voters, now);
         let gets_only_heartbeats = |node: u64| may_lead(node) && !links.is_usable(node);
-        // `without_entries` are the voters that entries can't reach. That includes those that get no heartbeats either,
-        // because a wrong MTU also stops the heartbeats on a link that needs a new connection.
+        // `without_entries` are the voters that entries can't reach. They include voters that don't get heartbeats
+        // either, because a wrong MTU also stops the heartbeats on a link that needs a new connection.
         let without_entries = voters.nodes.iter().filter(|node| !links.is_usable(**node));
         let cannot_commit = without_entries.count() * 2 > voters.nodes.len()
             && voters.nodes.iter().copied().any(gets_only_heartbeats)
@@ -118,7 +119,8 @@ impl LeaderChoice {
             .is_some_and(|rival| rival.outdoes_by.is_some())
     }
 
-    /// Whether `node` would give a group back at once, because more nodes are cut off from it than from this one.
+    /// Whether `node` would give the leadership of a group back at once, because more nodes are cut off from `node`
+    /// than from this node.
     pub fn would_give_back(&self, node: u64) -> bool {
         let rival = self.rivals.get(&node);
         rival.is_some_and(|rival| rival.rating.cut_links > self.own.cut_links)
@@ -163,7 +165,8 @@ impl Rival {
         let is_trusted = self
             .hold_down
             .observe(is_able && (is_as_good || mutant!("leadership_swings_back")), now);
-        // A round trip that is unknown after an outage may turn out to be long.
+        // The voter isn't steady while its round trip is still unknown after an outage, because that round trip may
+        // turn out to be long.
         let is_measured = self.rating.round_trip.is_some() || own.round_trip.is_none();
         self.is_steady = is_trusted && is_measured;
     }

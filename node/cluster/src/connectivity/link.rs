@@ -9,9 +9,10 @@ use quorate_raft_log::MAX_ROUND_TRIP;
 
 use super::hold_down::HoldDown;
 
-/// The time for a new connection, its handshake and one request, with room for a lost packet.
+/// The timeout of a ping. It covers a new connection, its handshake and one request, and allows for a lost packet.
 pub const PING_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The round trip is the lowest of this many probes, because lost packets delay single ones.
+/// The number of probes whose lowest time is taken as the round trip. Several are needed, because a lost packet delays
+/// a single probe.
 const SAMPLES: usize = 3;
 /// A link is reported as slow after this many slow probes in a row. Fewer wouldn't do, because a lossy link
 /// occasionally has three in a row.
@@ -21,7 +22,8 @@ const SLOW_SAMPLES: usize = 5;
 const USUAL_PERIOD: Duration = Duration::from_secs(3_600);
 /// A link flaps if two of its probes were overdue within this time.
 const FLAP_PERIOD: Duration = Duration::from_secs(60);
-/// A round trip counts as much longer than another only if it exceeds twice the other by more than this.
+/// The margin for noise. A round trip counts as much longer than another only if it is longer than twice the other plus
+/// this margin.
 const NOISE: Duration = Duration::from_millis(30);
 
 /// Whether `round_trip` exceeds `other` by enough to slow writes down.
@@ -45,7 +47,8 @@ pub enum LinkState {
 pub enum Reach {
     /// A new connection can be made and used.
     NewConnections,
-    /// Only the connection that carries the probes works, as behind a firewall that spares established ones.
+    /// Only the connection that carries the probes works, as behind a firewall that blocks new connections but keeps
+    /// established ones.
     OpenConnection,
     /// No request gets through.
     Nothing,
@@ -55,16 +58,16 @@ pub enum Reach {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Observation {
     pub(super) state: LinkState,
-    /// When the link entered this state, or new connections began or ceased to fail. For a link that is down, that is
-    /// when the first failed check began.
+    /// When the link entered this state, or when new connections started or stopped failing. For a link that is down,
+    /// this is when the first failed check began.
     pub(super) since: Duration,
     /// When the last successful probe began. If the link is down, when the last failed check began.
     pub(super) probed: Duration,
-    /// The network's part of a probe's time. `None` until there are enough probes.
+    /// The part of a probe's time that is spent on the network. `None` until there are enough probes.
     pub(super) round_trip: Option<Duration>,
     /// The node through which the peer is reached while the link is down.
     pub(super) relay: Option<u64>,
-    /// Whether new connections fail while the link works. All requests then share the open one.
+    /// Whether new connections fail while the link works. All requests then share the connection that is already open.
     pub(super) refuses_connections: bool,
 }
 
@@ -92,7 +95,7 @@ pub(super) struct Link {
     /// The lowest round trips of the present and the previous [`USUAL_PERIOD`].
     lowest: [Duration; 2],
     period_began: Duration,
-    /// Keeps a link that flaps from taking its traffic back from a relay.
+    /// Keeps traffic on the relay while the direct link flaps.
     hold_down: HoldDown,
     /// When the last two overdue probes were noticed, the newest first.
     overdue: [Option<Duration>; 2],
@@ -133,7 +136,8 @@ impl Link {
             self.lowest = [Duration::MAX, self.lowest[0]];
             self.period_began = now;
         }
-        // The CPU delay isn't measured yet during the first probes.
+        // Update the usual round trip only while the CPUs aren't busy. The first probes are left out too, because the
+        // CPU delay isn't measured yet at that time.
         if cpu_delay < NOISE && self.samples.len() >= SAMPLES {
             self.lowest[0] = self.lowest[0].min(total);
         }
@@ -157,8 +161,8 @@ impl Link {
         self.overdue = [Some(now), self.overdue[0]];
     }
 
-    /// Whether the link counts as up although it keeps falling silent. A slow link doesn't flap, because its probes are
-    /// overdue merely for waiting in a queue.
+    /// Whether the link flaps: it counts as up, although its probes keep being overdue. A slow link doesn't count as
+    /// flapping, because its probes are overdue only from waiting in a queue.
     pub(super) fn flaps(&self, now: Duration) -> bool {
         let is_recent = |noticed: Duration| now.saturating_sub(noticed) < FLAP_PERIOD;
         self.seen.state == LinkState::Up && self.overdue[1].is_some_and(is_recent)

@@ -7,8 +7,9 @@ use quorate_fault::mutant;
 use super::link::{LinkState, Observation, is_much_longer};
 use super::table::Connectivity;
 
-/// A successful probe proves that a node is alive only if it was sent at least this long after another link of that
-/// node began to fail. An earlier probe may have been answered just before the crash that broke the other link.
+/// The margin between two observations of a node's links. A successful probe proves that a node is alive only if it was
+/// sent at least this long after another link of that node began to fail. An earlier probe may have been answered just
+/// before the crash that broke the other link.
 const SAME_MOMENT: Duration = Duration::from_millis(500);
 
 /// The voters of a group.
@@ -20,8 +21,8 @@ pub struct Voters {
     pub max_round_trip: Duration,
 }
 
-/// The number of links to and from a node that are down, have no relay, and are that node's fault. Links with voters
-/// weigh most, because a replica that can't reach its leader falls behind.
+/// The number of links to and from a node that are down through that node's fault and have no relay. Links with voters
+/// count most, because a replica that can't reach its leader falls behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CutLinks {
     with_voters: usize,
@@ -38,14 +39,15 @@ pub(super) struct Rating {
     pub(super) round_trip: Option<Duration>,
     /// Whether `round_trip` is too long for an election. An existing leader keeps working across such links.
     pub(super) is_too_far: bool,
-    /// The total weight of the sources that the voter can't read, or `None` if it hasn't reported that lately.
+    /// The total weight of the sources that the voter can't read, or `None` if the voter hasn't reported this weight
+    /// lately.
     pub(super) failing_sources: Option<u32>,
 }
 
 /// Why one node is a worse leader than another. The most pressing reason is first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Drawback {
-    /// The node's heartbeats reach a majority, but nothing larger does, as with a wrong MTU.
+    /// The node's heartbeats reach a majority, but larger messages don't, as with a wrong MTU.
     #[error("its links carry only small messages; check their MTU")]
     CannotCommit,
     /// Some nodes can't communicate with the node at all.
@@ -79,7 +81,8 @@ impl Rating {
         if other.has_fewer_failing_sources_than(self) {
             return Some(Drawback::FailingSources);
         }
-        // A node with fewer failing sources may be slower, as long as it is near enough for an election.
+        // If this node has fewer failing sources, being slower is no drawback, as long as the node is near enough for
+        // an election.
         if self.has_fewer_failing_sources_than(other) && !self.is_too_far {
             return None;
         }
@@ -96,8 +99,8 @@ impl Rating {
         self.drawback_by(other, is_much_longer)
     }
 
-    /// Whether this node may take leadership from `other`. Taking it requires a shorter round trip than keeping it, so
-    /// that leadership doesn't flap for a node near the threshold.
+    /// Whether this node may take leadership from `other`. A node needs a shorter round trip to take leadership than to
+    /// keep it, so that leadership doesn't flap for a node near the threshold.
     pub(super) fn is_as_good_as(&self, other: &Rating) -> bool {
         let is_longer = |own: Duration, other: Duration| is_much_longer(2 * own, other.mul_f64(1.5));
         self.drawback_by(other, is_longer).is_none()
@@ -105,7 +108,7 @@ impl Rating {
 }
 
 impl Connectivity {
-    /// Whether this node is to blame for a link that is down, and that no relay replaces.
+    /// Whether this node is to blame for a link that is down and has no relay.
     pub(crate) fn is_cut_off(&self, now: Duration) -> bool {
         self.cut_links(self.own, self.nodes(), now) > 0
     }
@@ -148,9 +151,9 @@ impl Connectivity {
         both.filter_map(|seen| seen.round_trip).min()
     }
 
-    /// Counts the unusable links between `node` and `others` for which `node` is to blame. A link counts only if its
-    /// other end has a working link with a third node in the same direction. So a dead or isolated node counts against
-    /// nobody.
+    /// Counts the unusable links between `node` and `others` for which `node` is to blame. A link counts only if the
+    /// node at its other end has a working link with a third node in the same direction. So no node is blamed for its
+    /// links to a dead or isolated node.
     fn cut_links(&self, node: u64, others: impl Iterator<Item = u64>, now: Duration) -> usize {
         let link = |from, to| self.observation(from, to, now);
         let mut count = 0;
@@ -165,8 +168,8 @@ impl Connectivity {
     }
 }
 
-/// Whether `link` is unusable although one of `others` has worked at the same time. Nodes notice a crash or a restart at
-/// different moments, which must not look like a cut.
+/// Whether `link` is unusable although one of `others` has worked at the same time. The times are compared because
+/// nodes notice a crash or a restart at different moments, and that must not look like a cut link.
 fn is_cut_alone<'a>(link: Option<&Observation>, mut others: impl Iterator<Item = &'a Observation>) -> bool {
     let Some(cut) = link.filter(|seen| !seen.is_usable()) else {
         return false;

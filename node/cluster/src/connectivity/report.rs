@@ -1,4 +1,4 @@
-//! The reports of links that nodes exchange. Times travel as ages, so no clocks have to agree.
+//! The reports of links that nodes exchange. Times are sent as ages, so the nodes' clocks don't have to agree.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +15,7 @@ pub(super) struct Report {
     pub(super) links: BTreeMap<u64, Observation>,
     pub(super) failing_sources: u32,
     pub(super) incarnation: u64,
-    /// `None` from a node of 0.7.0.
+    /// The reporting node's CPU delay, or `None` if it runs release 0.7.0, which doesn't report one.
     pub(super) cpu_delay: Option<Duration>,
 }
 

@@ -66,7 +66,7 @@ impl Connectivity {
         self.links.entry(node).or_insert_with(|| Link::new(now))
     }
 
-    /// This node, and those that it has a link to.
+    /// Returns this node and all nodes to which it has a link.
     pub(super) fn nodes(&self) -> impl Iterator<Item = u64> {
         self.links.keys().copied().chain([self.own])
     }
@@ -85,7 +85,7 @@ impl Connectivity {
         }
     }
 
-    /// Whether the link to `node` counts as up although it keeps falling silent.
+    /// Whether the link to `node` flaps: it counts as up, although its probes keep being overdue.
     pub(super) fn flaps(&self, node: u64, now: Duration) -> bool {
         self.links.get(&node).is_some_and(|link| link.flaps(now))
     }
@@ -129,8 +129,8 @@ impl Connectivity {
     }
 
     /// Whether the next probe of `node` has to be padded to the size of an entry, so that a narrow link or a wrong MTU
-    /// affects it like an entry. Only a link that works both ways, and has been idle since the last call, gets small
-    /// probes.
+    /// affects the probe as it would an entry. Probes stay small only on a link that works both ways and has been idle
+    /// since the last call.
     pub fn take_need_for_padding(&self, node: u64, now: Duration) -> bool {
         let is_idle = self.links.get(&node).is_some_and(Link::take_idleness);
         let incoming = self.observation(node, self.own, now);
@@ -184,8 +184,8 @@ impl Connectivity {
         self.reports.get(&node).map(|report| report.incarnation)
     }
 
-    /// Whether `node` chooses leaders as this node does. Releases up to 0.7.0 don't, and may give a group back at once.
-    /// They are recognized by not reporting their CPU delay.
+    /// Whether `node` chooses leaders by the same rules as this node. Releases up to 0.7.0 don't, and may give a
+    /// leadership back at once. Those releases are recognized by the missing CPU delay in their reports.
     pub(super) fn has_same_rules(&self, node: u64) -> bool {
         let report = self.reports.get(&node);
         report.is_some_and(|report| report.cpu_delay.is_some())
@@ -254,7 +254,7 @@ impl Connectivity {
             .is_some_and(|link| link.seen.refuses_connections)
     }
 
-    /// The node through which this one reaches `node`, if it doesn't do so directly.
+    /// Returns the relay through which this node reaches `node`, or `None` if it connects directly.
     pub fn relay(&self, node: u64) -> Option<u64> {
         self.links.get(&node)?.seen.relay
     }
@@ -269,7 +269,7 @@ impl Connectivity {
         }
     }
 
-    /// Whether the link to `node` is down, or much slower than that to another peer.
+    /// Whether the link to `node` is down, or much slower than the link to another peer.
     pub fn is_distant(&self, node: u64) -> bool {
         let round_trip = self.links.get(&node).and_then(|link| link.seen.round_trip);
         let mut others = self.links.values().filter_map(|link| link.seen.round_trip);
@@ -296,8 +296,9 @@ impl Connectivity {
         candidates.into_iter().map(|(.., via)| via).collect()
     }
 
-    /// Like [`Self::relay_candidates`], without those that are much slower than the direct link usually is. A link that
-    /// works between its outages would leave such a relay at the next check, and each change closes the connections.
+    /// Like [`Self::relay_candidates`], but without the relays that are much slower than the direct link usually is. If
+    /// the direct link works between its outages, the next check would drop such a relay again, and each change of
+    /// route closes the connections.
     pub(super) fn near_relay_candidates(&self, node: u64, now: Duration) -> Vec<u64> {
         let mut candidates = self.relay_candidates(node, now);
         if let Some(link) = self.links.get(&node) {

@@ -74,8 +74,8 @@ impl Cluster {
         self.set_relay(2, 1, Some(3));
     }
 
-    /// Cuts and heals the link between nodes 1 and 2 so often that they wait for more than a minute before they trust
-    /// it again.
+    /// Cuts and heals the link between nodes 1 and 2 repeatedly, until the nodes wait for more than a minute before
+    /// they trust the link again.
     fn flap_and_bridge(&mut self) {
         for _ in 0..5 {
             self.bridge();
@@ -302,7 +302,7 @@ fn a_link_with_a_relay_moves_no_leader() {
     cluster.run(4);
     assert!((1..=3).all(|leader| cluster.handover(leader, leader).is_none()));
     assert_eq!(cluster.tables[&1].round_trip(2, cluster.now), Some(ms(2)));
-    // When the relay's report has expired, this node's own leg still counts.
+    // After the relay's report has expired, the relayed round trip still includes the leg from this node to the relay.
     let own = cluster.tables[&1].links(cluster.now + ms(60_000))[0];
     assert_eq!((own.to, own.relayed_round_trip), (2, Some(ms(1))));
     let down: Vec<_> = cluster.tables[&3]

@@ -122,8 +122,8 @@ impl DocumentStore {
         })
     }
 
-    /// Waits until local reads show the change with this revision, for two seconds at most. The change is committed either
-    /// way, so a node that lags behind is no error.
+    /// Waits until local reads show the change with this revision, for two seconds at most. A timeout isn't an error,
+    /// because the change is committed either way.
     pub async fn catch_up(&self, revision: u64) {
         let is_applied = |view: &View| view.documents.revision() >= revision;
         self.view.learn(APPLY_TIMEOUT, is_applied).await;
@@ -143,7 +143,7 @@ impl DocumentStore {
         }
     }
 
-    /// Proposes a command that nodes below `level` can't read.
+    /// Proposes a command that needs the format level `level`. Fails if the cluster hasn't reached that level.
     async fn propose(&self, level: u32, command: Command, record: Option<Change>) -> Result<Reply, ApiError> {
         if self.view.known()?.level < level {
             return Err(ApiError::new(ErrorCode::Starting, UNFINISHED));
@@ -167,7 +167,8 @@ impl DocumentStore {
 /// Access to the parts of a tenant's state that were introduced before documents existed. These parts have their own
 /// commands and fields in the meta group, and no revisions.
 impl DocumentStore {
-    /// Reads the scrape configurations of all tenants locally. While the `Arc` is the same, none of them has changed.
+    /// Reads the scrape configurations of all tenants locally. As long as this returns the same `Arc`, no configuration
+    /// has changed.
     pub fn scrape_configs(&self) -> Result<Arc<ScrapeTexts>, ApiError> {
         Ok(self.view.known()?.scraping.clone())
     }
@@ -212,8 +213,8 @@ impl DocumentStore {
     }
 }
 
-/// Follows the documents of one kind. It reports states, not single changes: a slow subscriber skips some, but always gets
-/// the last.
+/// Follows the documents of one kind. It reports states, not single changes: a slow subscriber skips some states, but
+/// always gets the latest.
 pub struct DocumentSubscription {
     view: Arc<CurrentView>,
     kind: DocumentKind,

@@ -91,7 +91,7 @@ async fn bind_peer(peers: &Peers, identity: &Identity, node: u64) -> Result<(), 
 }
 
 /// Creates the identity for a new cluster. The ids of the meta replicas follow from the positions of the nodes, so that
-/// every attempt to bootstrap picks the same ones, on any node.
+/// every attempt to bootstrap picks the same ids, whichever node makes it.
 pub(super) fn new_identity(binding: &Binding, peers: &Peers) -> Identity {
     let own = peers.own();
     let cluster_id = peers.new_cluster_id();

@@ -39,13 +39,13 @@ pub enum Decision {
     Bootstrap,
     /// Ask this cluster for new replicas.
     Join(ClusterInstance),
-    /// Add this member, which looks for the node, to the peers.
+    /// Add this member, which is looking for this node, to the peers.
     AcceptClaim(NodeAddress),
     /// Wait, for the given reason.
     Wait(Wait),
 }
 
-/// What a node waits for. The texts complete "waiting for".
+/// What a node waits for. Each `Display` text completes a sentence that begins with "waiting for".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Wait {
     /// The peers belong to several clusters.
@@ -57,7 +57,8 @@ pub enum Wait {
     /// The listed peers haven't responded, and may have data.
     #[error("peers that have not answered yet: {}", .0.join(", "))]
     Unreachable(Vec<String>),
-    /// Without a certificate, the node may be an unrelated server on the port of a stopped member.
+    /// A member looks for this node, but an operator has to decide whether the node joins. Without a certificate, this
+    /// node may be an unrelated server on the port of a stopped member.
     #[error(
         "a decision: node {member} at {at} looks for this empty node as a member of its cluster. If this node's volume \
          isn't mounted, stop the node and mount it. If it has lost its disk, start it with --join {at} and a token from \
@@ -79,13 +80,13 @@ pub enum Wait {
          allow_bootstrap: true. For that, delete /etc/quorate/member.env of the package, or set allowBootstrap of the chart"
     )]
     Forbidden(u64),
-    /// A node has data, or a cluster looks for it.
+    /// The given node has data, or an existing cluster is looking for it.
     #[error(
         "the cluster that node {0} belongs to; the /-/ready of that node says more. If that node is empty and the cluster \
          is gone for good, restart it"
     )]
     Belongs(u64),
-    /// Only some nodes are to restore a backup.
+    /// Some nodes are configured to restore a backup, and others aren't.
     #[error(
         "the peers to agree: node {with} has restore_from, and node {without} doesn't. Restart the nodes so that all \
          have the key or none"
@@ -96,13 +97,14 @@ pub enum Wait {
         /// A node that lacks `restore_from`.
         without: u64,
     },
-    /// The directory was replaced, and its cluster doesn't respond.
+    /// The node has run with another data directory since this one, and no member of its cluster responds.
     #[error(
         "a member of its cluster. The node has run with another data directory since this one, so it has to rejoin. If \
          the cluster is lost, `quorate accept-rollback` lets this directory start as it is"
     )]
     Members,
-    /// An older leader would replace replicas that their groups still need.
+    /// The given node runs an older version. As the leader, that version would replace replicas that their groups still
+    /// need.
     #[error(
         "node {0} to be upgraded: this node has run with another data directory since this one, and that version \
          can't check whether it is safe to rejoin"
@@ -178,7 +180,7 @@ impl Situation {
         if !self.silent.is_empty() {
             return Some(Wait::Unreachable(self.silent.clone()));
         }
-        // Older versions don't send their bootstrap terms.
+        // Peers of older versions are left out, because they don't send their bootstrap terms.
         let peers = self.responses.iter();
         let peers = peers.filter_map(|(node, peer)| Some((*node, peer.bootstrap?)));
         let terms: Vec<(u64, BootstrapTerms)> = [(self.own, self.terms)].into_iter().chain(peers).collect();

@@ -1,14 +1,17 @@
 //! How a cluster is bootstrapped, and how an empty node rejoins it.
 //!
 //! A node is *bound* once its data directory records the cluster that it belongs to. The peer with the lowest id
-//! bootstraps: once every configured peer has responded and all are empty, it makes the cluster id, binds itself, then
-//! binds each peer. Each step depends only on that record, so it can be interrupted and repeated. An empty node that
-//! finds a bound peer never bootstraps and never votes under its old replica ids: it asks the meta group for new ones.
-//! A directory with a database but no identity may join like this, and is never part of a bootstrap.
+//! bootstraps the cluster, after every configured peer has responded and all are empty. It makes the cluster id, binds
+//! itself, and then binds each peer. Each step depends only on what the data directory records, so a step can be
+//! interrupted and repeated.
+//!
+//! An empty node that finds a bound peer never bootstraps, and never votes under its old replica ids. It asks the meta
+//! group for new ids instead. A directory with a database but no identity may join in the same way, and is never part
+//! of a bootstrap.
 //!
 //! Before it bootstraps, the node waits briefly for calls. A call from a member of an existing cluster (a *claim*)
 //! means that the node belonged to that cluster and has lost its disk. In that case a node with certificates joins like
-//! any other empty node, and a node without them waits.
+//! any other empty node, and a node without certificates waits.
 
 mod bootstrap;
 mod decision;
@@ -37,14 +40,14 @@ use super::replacement;
 
 /// The number of polls for which an empty node waits to be bound by a bootstrapping node, before it asks to join.
 const JOIN_AFTER_POLLS: u32 = 15;
-/// How long a bootstrapping node listens for members that look for it. Every first start takes that much longer.
+/// How long a bootstrapping node listens for members that look for it. This time is added to every first start.
 const LISTEN_BEFORE_BOOTSTRAP: Duration = Duration::from_millis(400);
 /// How long a bootstrapping node with certificates listens for members that look for it. This is longer, because the
 /// first handshake of a process can take most of a second on a busy machine.
 const LISTEN_WITH_CERTIFICATES: Duration = Duration::from_millis(1_500);
 
-/// Returns this node's identity once it is bound to a cluster. It may be bound already, or become so by its own
-/// bootstrap, by that of a peer, or by joining.
+/// Waits until this node is bound to a cluster, and returns its identity. The node may be bound already. Otherwise it
+/// becomes bound by bootstrapping a cluster, through a peer's bootstrap, or by joining.
 pub async fn form(
     binding: &Binding,
     own: &NodeInfo,
@@ -96,7 +99,8 @@ pub async fn form(
                 peers.accept_claim(&by);
             }
             Decision::Wait(wait) => {
-                // A database without an identity can only join a cluster that runs.
+                // Fail if the directory has a database without an identity. Such a directory can only join a running
+                // cluster, so it mustn't wait for a bootstrap.
                 if matches!(wait, Wait::Bootstrapper | Wait::Belongs(_)) {
                     binding.check_empty()?;
                 }
@@ -115,7 +119,7 @@ fn listening_time(peers: &Peers) -> Duration {
     }
 }
 
-/// Asks all peers, and returns what this node knows then.
+/// Asks all peers, and returns the resulting situation of this node.
 async fn look(binding: &Binding, peers: &Arc<Peers>) -> Situation {
     let (responses, unreachable) = hello_all(peers).await;
     let claim = peers.claim().map(|claim| claim.by);

@@ -34,7 +34,8 @@ pub struct Unavailable {
     pub shards: Vec<GroupId>,
     /// Whether every shard is unavailable.
     pub is_all: bool,
-    /// Whether this node is cut off from nodes that others reach, so that the shards probably work for other nodes.
+    /// Whether this node is cut off from nodes that its peers can reach. In that case the shards probably work for
+    /// other nodes.
     pub is_cut_off: bool,
 }
 
@@ -79,12 +80,13 @@ impl Availability {
         })
     }
 
-    /// Whether the meta group commits entries without this node, which then knows neither new tokens nor revoked ones.
+    /// Whether the meta group commits entries without this node. The node then doesn't learn of new tokens or of
+    /// revocations.
     pub fn misses_meta_entries(&self) -> bool {
         self.leaders.works_without_this_node(META_GROUP)
     }
 
-    /// Notes the shards that are known to work without a request, and returns the others.
+    /// Records the shards that are known to work, without sending any request. Returns the other shards.
     fn look(&self) -> Vec<GroupId> {
         let Some(view) = self.view.get() else {
             return Vec::new();
@@ -106,8 +108,8 @@ impl Availability {
         })
     }
 
-    /// Whether a shard that has returned `read_index` also accepts writes and answers queries. If its leader is
-    /// distant, the local replica must reach that index in time. If it doesn't, queries would go to other nodes, and
+    /// Whether a shard that has returned `read_index` also accepts writes and answers queries. If the shard's leader is
+    /// distant, the local replica must reach that index in time. Otherwise queries would go to other nodes, and would
     /// wait behind the entries that fill the link.
     async fn works(&self, shard: GroupId, read_index: u64) -> bool {
         if self.leaders.fails_writes(shard) {
@@ -149,7 +151,7 @@ impl Availability {
             let statuses: Vec<_> = led.iter().map(|replica| replica.group().status()).collect();
             self.peers
                 .note_stalled(self.peers.own(), &stalls.observe(&statuses));
-            // A replica can't be erased while it is held.
+            // Release the replicas before waiting, because a replica can't be erased while it is held.
             drop(led);
             next_tick(TICK).await;
         }

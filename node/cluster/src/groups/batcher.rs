@@ -1,9 +1,9 @@
 //! Collects the parts of many requests at a group's leader into one Raft entry.
 //!
 //! A replication batch costs the same for one part as for a thousand: it wakes some forty tasks on three nodes. So
-//! entries are closed at ticks, a few milliseconds apart, and those of all groups at the same tick: then the log
-//! writers sync them together, and they travel in the same packets. Ticks follow the wall clock, so that nodes whose
-//! clocks agree share them too, but nothing depends on that.
+//! entries are closed at ticks that are a few milliseconds apart, and all groups use the same ticks. The log writers
+//! can then sync the entries of all groups together, and the entries travel in the same packets. Ticks follow the wall
+//! clock, so nodes whose clocks agree have the same ticks, although correctness doesn't depend on this.
 //!
 //! A large entry gains little by waiting, and its sender loses time. So the time between two ticks is divided into
 //! steps, and a large entry closes at the next step.
@@ -33,8 +33,8 @@ const LARGE_ENTRY_BYTES: usize = 1 << 10;
 const MAX_BATCH_BYTES: usize = 2_000 << 10;
 /// A commit that takes longer than this is waiting for a distant follower, so more entries have to be in flight.
 const DISTANT_COMMIT: Duration = Duration::from_millis(50);
-/// The factor by which more entries may be in flight while commits take longer than `DISTANT_COMMIT`, as long as the
-/// entries are small.
+/// The factor by which the limit of entries in flight is raised while commits take longer than `DISTANT_COMMIT`. It
+/// applies only as long as the entries are small.
 const DISTANT_FACTOR: usize = 8;
 /// The number of steps between two ticks.
 const STEPS: u32 = 5;
@@ -283,7 +283,7 @@ async fn propose<P: Proposer>(replica: Arc<Replica>, batch: Vec<Submitted<P>>, p
     match result {
         Ok(outcomes) => {
             for (reply, outcome) in replies.into_iter().zip(outcomes) {
-                // The requester may be gone; its part is stored all the same.
+                // The send fails if the requester is gone. Its part is stored anyway.
                 let _ = reply.send(Ok(outcome));
             }
         }

@@ -52,8 +52,8 @@ fn commands(replicas: &Replicas, view: &View) -> Vec<(GroupId, Command)> {
     commands
 }
 
-/// The active nodes that should hold `group`, in as many zones as possible. All `groups` of a kind are placed together, so
-/// that they are spread evenly.
+/// Returns the active nodes that should hold `group`, chosen from as many zones as possible. The placement is computed
+/// for all `groups` of the kind together, so that they are spread evenly.
 fn holders(view: &View, groups: &[GroupId], group: GroupId) -> Vec<u64> {
     let is_active = |node: &&NodeInfo| view.members.state(node.id) == NodeState::Active;
     let nodes = view.nodes.values().filter(is_active).map(|node| NodeSpec {

@@ -1,4 +1,5 @@
-//! Requests to a group from any node. This node answers if it can; otherwise the request follows the leader.
+//! Sends requests to a group from any node. This node answers a request if it can, and otherwise forwards it to the
+//! leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,8 @@ use crate::meta::{GroupInfo, ReplicaRole};
 use crate::peers::{CONNECT_TIMEOUT, Peers, Purpose};
 use crate::view::CurrentView;
 
-/// The metadata key that names the group of a call. Earlier releases neither send nor read it: they call only the rules group.
+/// The metadata key that names the group of a call. Earlier releases neither send nor read this key, because they call
+/// only the rules group.
 pub(super) const GROUP_HEADER: &str = "quorate-group";
 
 /// A request to a group, with its encoding between nodes.
@@ -43,7 +45,7 @@ pub trait GroupNetwork: Send + Sync {
     fn own(&self) -> u64;
 
     /// Returns the other nodes that hold replicas, in any role. Nodes that respond come first, and among them the
-    /// voters.
+    /// voters come first.
     fn holders(&self) -> Vec<u64>;
 
     /// Whether a node's process is known to be gone, because its machine refuses connections. A node that is only
@@ -188,7 +190,8 @@ impl GroupNetwork for Grpc {
             let Some(node) = self.peers.info(node).filter(|_| !has_relay) else {
                 return false;
             };
-            // On a link that loses all packets, the kernel tries for minutes. The caller may have a relay long before.
+            // A timeout is needed because the kernel keeps trying for minutes on a link that loses all packets. The
+            // caller may have got a relay long before that.
             let connecting = tokio::net::TcpStream::connect(node.grpc);
             let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
             matches!(connected, Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused)
@@ -296,10 +299,12 @@ mod tests {
         socket
     }
 
-    /// A new ruler waits for `is_gone` before it asks the old one again whether it still sends notifications.
+    /// `is_gone` must return soon, because a new ruler waits for it before asking the previous ruler again whether it
+    /// is still sending notifications.
     #[tokio::test]
     async fn a_node_behind_a_link_that_loses_all_packets_soon_counts_as_not_gone() {
-        // The kernel drops the first packets of further connections while the queue of a listener is full.
+        // Simulate packet loss: while a listener's accept queue is full, the kernel drops the first packets of further
+        // connections.
         let full = bound_socket().listen(0).unwrap();
         let address = full.local_addr().unwrap();
         let _queued = TcpStream::connect(address).await.unwrap();

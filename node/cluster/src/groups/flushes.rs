@@ -12,7 +12,8 @@ use super::host::GroupHost;
 
 /// The time between two flushes of a node's small groups.
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(60);
-/// A purge can wait for seconds, which must not hold up the other groups.
+/// The maximum number of groups that are flushed concurrently. A purge can wait for seconds, and must not hold up the
+/// other groups.
 const CONCURRENT_FLUSHES: usize = 4;
 /// The time between two checks of whether a flush or a purge is needed early.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -20,9 +21,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// in memory.
 const MAX_UNFLUSHED_BYTES: u64 = 8 << 20;
 
-/// Flushes the small groups, whose kind has no schedule of its own, at every `interval` or after many changes. Then it
-/// reclaims the disk space of the entries that any log has purged. While disk space is low, it reclaims much sooner.
-/// Never returns.
+/// Flushes the small groups, which are those whose kind has no flush schedule of its own. A group is flushed at every
+/// `interval`, or earlier after many changes. The task then reclaims the disk space of the purged entries of all logs.
+/// While disk space is low, it reclaims much sooner. Never returns.
 pub async fn run_flushes(host: GroupHost, interval: Duration) {
     tokio::join!(
         flush_small_groups(&host, interval),
@@ -55,7 +56,7 @@ async fn flush_small_groups(host: &GroupHost, interval: Duration) {
     }
 }
 
-/// Purges the flushed entries that the logs of the large groups otherwise keep for a slow replica.
+/// Purges the flushed entries of the large groups. Their logs normally keep such entries for a slow replica.
 async fn trim_logs_while_disk_is_low(host: &GroupHost) {
     loop {
         next_tick(CHECK_INTERVAL).await;
@@ -71,7 +72,8 @@ async fn trim_logs_while_disk_is_low(host: &GroupHost) {
                 purge_through(replica.group(), index.saturating_sub(1)).await;
             })
             .await;
-        // `flush_small_groups` reports a failure once per interval. Here it would be logged every second.
+        // The error is ignored, because it would be logged every second here. `flush_small_groups` reports it once per
+        // interval.
         let _unreported = host.log.reclaim().await;
     }
 }

@@ -1,5 +1,5 @@
-//! Opens, closes and erases the replicas of a node, by running the steps of their kind and those of the log in a safe
-//! order.
+//! Opens, closes and erases the replicas of a node. Each operation has steps in the replica's kind and steps in the
+//! log, and this module runs them in a safe order.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -40,7 +40,7 @@ pub enum OpenReplicaError {
     Log(OpenError),
 }
 
-/// What the replicas of a node run on.
+/// The node's resources that its replicas need.
 #[derive(Clone)]
 pub struct GroupHost {
     /// The logs of all groups.
@@ -125,8 +125,9 @@ impl GroupHost {
         in_use
     }
 
-    /// Deletes the data of a replica, then its log. The replica must have left its group for good, and nobody may use
-    /// it any more. Returns whether everything is gone. The next call deletes whatever a crash or `stop` has left.
+    /// Deletes the data of a replica, and then its log. The replica must have left its group for good, and nobody may
+    /// use it any more. Returns whether everything is gone. If a crash or `stop` interrupts the deletion, the next call
+    /// deletes the rest.
     pub(crate) async fn erase(&self, key: LogKey, stop: CancellationToken) -> io::Result<bool> {
         crash_point!("erase_before_rows");
         self.replicas.set_unopened(key, None);

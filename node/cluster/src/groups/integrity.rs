@@ -1,4 +1,5 @@
-//! What a kind provides so that its replicas are scrubbed, repaired and compared (`docs/internals/scrub.md`).
+//! What a kind of group has to provide so that its replicas can be scrubbed, repaired and compared
+//! (`docs/internals/scrub.md`).
 
 use std::error::Error;
 use std::io;
@@ -60,7 +61,7 @@ pub struct Checksum {
 /// Drops files from the kernel's page cache, which would hide damage on the disk from a scrub.
 pub fn evict(files: &[PathBuf]) {
     for file in files {
-        // A compaction may have removed the file since.
+        // A missing file is no error, because a compaction may have removed it meanwhile.
         if let Err(error) = evict_file(file)
             && error.kind() != io::ErrorKind::NotFound
         {

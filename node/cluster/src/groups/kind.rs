@@ -35,17 +35,17 @@ pub struct KindSpec {
     pub has_spares: bool,
     /// Whether the kind decides when its replicas are flushed, in place of [`run_flushes`](super::run_flushes).
     pub schedules_flushes: bool,
-    /// Whether the kind's groups accept entries however little [room](crate::room) a node has. Only for groups with a
-    /// small log.
+    /// Whether the kind's groups accept entries even when a node has no [room](crate::room). Set this only for groups
+    /// with a small log.
     pub ignores_shortages: bool,
     /// Whether the cluster's status lists the kind's groups. Released clients assume that every listed group but 0 is a
     /// shard.
     pub is_in_status: bool,
     /// Whether a node counts as ready even if its replica of this kind is damaged or lost, or if the group has lost its
-    /// quorum through such replicas. Set this if the node's other groups don't depend on the kind.
+    /// quorum because of damaged or lost replicas. Set this if the node's other groups don't depend on the kind.
     pub is_dispensable: bool,
-    /// How long a former leader may continue with work that its successor has to wait for. A replica that has lost its
-    /// vote stays in the placement for that long, so that the successor can ask it.
+    /// How long a former leader may continue with work that its successor has to wait for. A replica that is no longer
+    /// a voter stays in the placement for this long, so that the successor can still ask it about that work.
     pub leader_lease: Duration,
     /// The limit that says when the kind's data moves to the archive, if its replicas [can be
     /// archived](ReplicaState::archivable).
@@ -70,8 +70,8 @@ impl KindSpec {
         }
     }
 
-    /// Returns the time before which data is due for the archive, or `None` if the kind has no local retention. It is
-    /// based on the removal time, so a wrong clock moves nothing.
+    /// Returns the time before which data is due for the archive, or `None` if the kind has no local retention. The
+    /// result is based on the removal time, so a wrong clock doesn't cause data to be archived.
     pub fn archived_before_ms(&self, view: &View, wall_ms: i64) -> Option<i64> {
         let local_ms = view.tenants.limit(self.local_retention?, None, &view.limits);
         let removal_ms = view.removal_clock(wall_ms).removal_ms();
@@ -96,8 +96,8 @@ pub trait GroupKind: Send + Sync + 'static {
     /// Returns the fixed properties of the kind.
     fn spec(&self) -> &KindSpec;
 
-    /// Returns the groups that the cluster should have. Those that are missing are bootstrapped. A new kind must return
-    /// none below the [format level](crate::level) that introduces it, because older nodes couldn't open their
+    /// Returns the groups that the cluster should have. Missing groups are bootstrapped. A new kind must return no
+    /// groups below the [format level](crate::level) that introduces the kind, because older nodes couldn't open their
     /// replicas.
     fn wanted_groups(&self, _view: &View) -> Vec<GroupId> {
         Vec::new()
@@ -111,11 +111,12 @@ pub trait GroupKind: Send + Sync + 'static {
     fn stored_replicas(&self) -> io::Result<Vec<LogKey>>;
 
     /// Durably deletes the data of a replica that is closed and unused. The replica may have no data. Returns `false`
-    /// if it ended early because of `stop`. It is called again after that, after an error, and after a crash.
+    /// if it ended early because of `stop`. The method is called again after such an early end, after an error, and
+    /// after a crash.
     fn erase(&self, replica: LogKey, stop: CancellationToken) -> BoxFuture<'_, io::Result<bool>>;
 }
 
-/// Makes the state of a replica once it has joined its group.
+/// Creates the state of a replica after the replica has joined its group.
 type Start = Box<dyn FnOnce(&Group) -> Arc<dyn ReplicaState> + Send>;
 
 /// A replica that is loaded and has not joined its group yet.
@@ -126,7 +127,7 @@ pub struct Loaded {
 
 impl Loaded {
     /// Creates a loaded replica. `machine` applies entries, and makes and installs snapshots. `start` is called when
-    /// the replica has joined its group, and never if that fails.
+    /// the replica has joined its group. If joining fails, `start` is never called.
     pub fn new<S: ReplicaState>(
         machine: Arc<dyn StateMachine>,
         start: impl FnOnce(&Group) -> S + Send + 'static,
@@ -149,7 +150,8 @@ pub trait ReplicaState: Any + Send + Sync {
     /// there was nothing to flush. An error ends the process.
     fn flush(&self) -> BoxFuture<'_, io::Result<Option<u64>>>;
 
-    /// Returns about the most bytes that a flush would write now. Only kinds whose flushes can be large need it.
+    /// Returns an approximate upper bound on the bytes that a flush would write now. Only kinds whose flushes can be
+    /// large need to implement this.
     fn flush_bytes(&self) -> u64 {
         0
     }
@@ -158,9 +160,9 @@ pub trait ReplicaState: Any + Send + Sync {
     /// `InUse` reports that its data is in use.
     fn close(&self) -> InUse;
 
-    /// Proposes what the kind needs in the log apart from requests, such as limits, and returns whether anything was
-    /// missing. The leader calls it every second after it has returned true or the view has changed, and otherwise
-    /// every ten seconds.
+    /// Proposes the entries that the kind needs in the log apart from requests, such as limits. Returns whether any
+    /// entry was missing. The leader calls this every ten seconds, or every second if it has recently returned true or
+    /// the view has changed.
     fn reconcile(&self) -> BoxFuture<'_, bool> {
         Box::pin(std::future::ready(false))
     }
@@ -177,12 +179,14 @@ pub trait ReplicaState: Any + Send + Sync {
         false
     }
 
-    /// Returns the size and load of the replica for the planner. Only replicas that can be large need it.
+    /// Returns the size and load of the replica for the planner. Only kinds whose replicas can be large need to
+    /// implement this.
     fn usage(&self) -> Usage {
         Usage::default()
     }
 
-    /// Returns the means to move the replica's old data to the archive, or `None` if the data stays local.
+    /// Returns the interface through which the replica's old data is moved to the archive, or `None` if the data stays
+    /// local.
     fn archivable(&self) -> Option<Arc<dyn Archivable>> {
         None
     }
@@ -193,8 +197,8 @@ pub trait ReplicaState: Any + Send + Sync {
         None
     }
 
-    /// Begins a scrub that reads from the disk, not from a cache. It may block. Only groups that
-    /// [are scrubbed](crate::meta::is_scrubbed) need it.
+    /// Begins a scrub that reads from the disk, not from a cache. It may block. Only kinds whose groups [are
+    /// scrubbed](crate::meta::is_scrubbed) need to implement this.
     fn begin_scrub(&self) -> io::Result<Scrub> {
         Err(io::ErrorKind::Unsupported.into())
     }

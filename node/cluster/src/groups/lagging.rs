@@ -1,4 +1,4 @@
-//! How long a read waits for a replica on this node to catch up, before another one is asked.
+//! Decides how long a read waits for a replica on this node to catch up, before it asks another replica.
 
 use std::time::Duration;
 
@@ -50,9 +50,10 @@ impl LaggingReplicas {
         waited.map_err(|error| ApiError::new(ErrorCode::TooStale, error.to_string()))
     }
 
-    /// Returns how long to wait for a replica. A replica that `is_cut_off` from its group gets no entries, so the wait
-    /// is short. After a recent timeout, the wait is short plus one `round_trip`. Reading from another replica would
-    /// cost a round trip too, and a replica normally lags that far behind a distant leader.
+    /// Returns how long to wait for a replica. If the replica `is_cut_off` from its group, it gets no entries, so the
+    /// wait is short. After a recent timeout, the wait is that short time plus one `round_trip`. The round trip is
+    /// added because reading from another replica would cost one too, and because a replica normally lags one round
+    /// trip behind a distant leader.
     fn timeout(&self, is_cut_off: bool, round_trip: impl FnOnce() -> Duration) -> Duration {
         let has_failed = self.0.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
         if is_cut_off {

@@ -38,8 +38,8 @@ pub enum Leader {
     Remote(u64),
 }
 
-/// Finds the leaders of groups. It uses the local replica's knowledge first, then other nodes' responses, and finally
-/// asks the nodes that hold replicas, in the order that `write.balance` gives.
+/// Finds the leaders of groups. It first uses what the local replica knows, and then what other nodes have said in
+/// their responses. As a last resort it asks the nodes that hold replicas, in the order that `write.balance` gives.
 pub struct Leaders {
     replicas: Arc<Replicas>,
     pub(super) view: Arc<CurrentView>,
@@ -71,12 +71,12 @@ impl Leaders {
         }
     }
 
-    /// Calls `try_at` with the leader of a group, unless the group commits nothing because its voters lack memory or
-    /// disk space.
+    /// Calls `try_at` with the leader of a group. Fails at once if the group commits nothing because its voters lack
+    /// memory or disk space.
     ///
     /// Follows changes of leadership until the deadline, and then returns the last error. If the local replica has lost
-    /// its quorum, it gives up after `lost_tries` retries. A try at another node may be dropped and repeated, so it has
-    /// to be idempotent.
+    /// its quorum, the call gives up after `lost_tries` retries. An attempt at another node may be dropped and
+    /// repeated, so it has to be idempotent.
     pub async fn at_leader<T, F: Future<Output = Result<T, CallError>>>(
         &self,
         group: GroupId,
@@ -212,13 +212,14 @@ impl Leaders {
         self.local_knowledge(group).or_else(|| self.hinted(group))
     }
 
-    /// Like [`Leaders::node`], or else a node that may know.
+    /// Like [`Leaders::node`], but if no leader is known, returns a node that may know the leader.
     pub fn node_or_guess(&self, group: GroupId) -> Option<u64> {
         self.node(group)
             .or_else(|| self.guess(group).map(|pick| pick.target))
     }
 
-    /// The node that is known to lead a group with a quorum, if requests get to it. This needs no request.
+    /// Returns the node that is known to lead a group with a quorum, if requests can reach that node. This method sends
+    /// no request itself.
     pub(super) fn working_leader(&self, group: GroupId) -> Option<u64> {
         let claimed = || Some(self.peers.claimed_leader(group)?.0);
         let leader = self.local_knowledge(group).or_else(claimed)?;
@@ -248,8 +249,8 @@ impl Leaders {
     }
 
     /// Whether a write would fail even though the group returns read indexes. That can happen in two ways. A firewall
-    /// may refuse the connection for writes while the connection for reads stays open. Or this node's read request may
-    /// confirm a leader that can't send entries to anybody.
+    /// may refuse the connection for writes while the connection for reads stays open. Or this node's own request for a
+    /// read index may confirm the leadership of a leader whose entries reach no follower.
     pub(super) fn fails_writes(&self, group: GroupId) -> bool {
         let is_unusable = self.node(group).is_some_and(|node| !self.peers.is_usable(node));
         is_unusable || self.lost(group).is_some() || self.stalled_leader(group).is_some()
@@ -279,8 +280,8 @@ impl Leaders {
         ApiError::new(ErrorCode::NoLeader, what)
     }
 
-    /// Returns the error with which requests give up, if the group is stalled, or if it is [lost](Leaders::lost) and no
-    /// relay is expected to change that.
+    /// Returns the error with which requests give up. There is such an error if the group is stalled, or if it is
+    /// [lost](Leaders::lost) and no relay is expected to restore the contact.
     pub(super) fn no_quorum(&self, group: GroupId) -> Option<ApiError> {
         if let Some(error) = self.stall(group) {
             return Some(error);
@@ -294,8 +295,8 @@ impl Leaders {
         Some(ApiError::new(error.code, what))
     }
 
-    /// Waits until a request to another node is no longer worth waiting for. That is when the local replica loses its
-    /// quorum. If the quorum was lost already, the other node was a guess and gets `GUESS_TIMEOUT`.
+    /// Waits until a request to another node should be given up, which is when the local replica loses its quorum. If
+    /// the quorum was lost already, the other node is only a guessed leader, and the wait ends after `GUESS_TIMEOUT`.
     async fn given_up(&self, group: GroupId) {
         match self.replicas.get(group) {
             Some(replica) if replica.group().quorum_lost().is_none() => {
@@ -320,10 +321,11 @@ impl Leaders {
     }
 
     /// Waits until this node knows of a leader of `group` other than `node`. A leader that is cut off answers nothing,
-    /// but its followers elect another long before a request times out. If no local replica is in touch with the group,
-    /// the wait also ends once `node` is unresponsive.
+    /// but its followers elect a successor long before a request times out. If no local replica is in touch with the
+    /// group, the wait also ends when `node` becomes unresponsive.
     ///
-    /// Returns the successor if the next attempt wouldn't find it. Without a local replica, that attempt would guess.
+    /// Returns the successor only if no local replica is in touch with the group, because the next attempt would then
+    /// have to guess the leader.
     async fn moved_from(&self, group: GroupId, node: u64) -> Option<u64> {
         let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {
@@ -332,7 +334,8 @@ impl Leaders {
                 None
             }
             _ => {
-                // A node whose links lose only large packets stays reachable, although its responses never arrive.
+                // Also watch for a successor, because a node whose links lose only large packets counts as reachable
+                // although its responses never arrive.
                 let successor = || self.working_leader(group).filter(|leader| *leader != node);
                 give_up_when(|| !self.peers.reachable(node) || successor().is_some()).await;
                 successor()
@@ -340,22 +343,23 @@ impl Leaders {
         }
     }
 
-    /// The local replica, if it belongs to a working quorum and its disk works. Otherwise what it knows may be stale.
+    /// Returns the local replica if it belongs to a working quorum and its disk works. The knowledge of any other
+    /// replica may be stale.
     fn in_touch(&self, group: GroupId) -> Option<Arc<Replica>> {
         let replica = self.replicas.get(group)?;
         (!self.gate.log_stalled() && replica.group().quorum_lost().is_none()).then_some(replica)
     }
 
-    /// Returns the leader that a peer has named, unless it is unresponsive or is this node, which would know if it led.
-    /// A hint expires when the named node gives up its replica. Otherwise two nodes that no longer hold replicas could
-    /// name each other forever.
+    /// Returns the leader that a peer has named. The hint is ignored if that leader is unresponsive, or if it is this
+    /// node, which would know if it led. A hint also expires when the named node gives up its replica. Otherwise two
+    /// nodes that no longer hold replicas could name each other forever.
     fn hinted(&self, group: GroupId) -> Option<u64> {
         let node = self.hints.read().get(&group).copied()?;
         self.view.get()?.groups.get(&group)?.held_by(node)?;
         (node != self.peers.own() && !self.peers.is_unresponsive(node)).then_some(node)
     }
 
-    /// The leading node according to the local replica, if that is in touch with its group.
+    /// Returns the leading node according to the local replica, if that replica is in touch with its group.
     fn local_knowledge(&self, group: GroupId) -> Option<u64> {
         let replica = self.in_touch(group)?;
         let leader = replica.leader()?;
@@ -543,7 +547,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_request_that_hangs_at_a_reachable_node_goes_to_its_successor() {
         let leaders = leaders(Policy::RoundRobin);
-        // A guess avoids a draining node, so the request can't get to node 3 by luck.
+        // Drain node 3. A guess avoids a draining node, so the request can't get to node 3 by luck.
         let mut cluster = test_cluster();
         let members = Arc::make_mut(&mut cluster.members);
         members.nodes.entry(3).or_default().state = NodeState::Draining;

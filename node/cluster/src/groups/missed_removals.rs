@@ -1,7 +1,8 @@
-//! Finds the groups in which this node has missed a deletion or an expiry, because its disk is full (FUL-1).
+//! Finds the groups in which this node has missed a deletion or an expiry because its disk is full (FUL-1).
 //!
-//! A full node refuses entries, so it can't see what they do. If it is only a little behind, its leader keeps them in the log
-//! and offers no snapshot either. So the node asks how large the leader's replica is.
+//! A full node refuses entries, so it can't see that an entry would free space. If the node is only a little behind,
+//! its leader keeps the entries in the log and doesn't offer a snapshot either. So the node asks how large the leader's
+//! replica is.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use quorate_runtime::next_tick;
 use super::host::GroupHost;
 use crate::peers::Peers;
 
-/// How often a full node asks, and how long it waits for a response.
+/// How often a full node asks the leaders for their sizes, and how long it waits for a response.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Replicas with the same data differ in size, because they compact at different times. That difference is less than
 /// `1 / BYTES_PER_DIFFERING_BYTE` of their size.

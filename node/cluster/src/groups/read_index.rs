@@ -49,8 +49,8 @@ fn millis(timeout: Duration) -> u32 {
     u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX)
 }
 
-/// Whether this replica leads, and a majority of the voters has all committed entries, not counting the voters that are
-/// `lost`.
+/// Whether this replica leads, and a majority of the voters has all committed entries. Voters for which `lost` is true
+/// don't count toward that majority.
 fn has_copies_without(status: &GroupStatus, lost: impl Fn(ReplicaId) -> bool) -> bool {
     let has_all = |voter: &&ReplicaId| {
         let matched = status.matched.get(voter).copied().flatten();
@@ -80,8 +80,8 @@ impl ReadIndexes {
         }
     }
 
-    /// Fails while another cluster looks for this node. That cluster may be the one with the data, and clients could
-    /// mistake this cluster's empty result for its answer.
+    /// Fails while another cluster looks for this node. The other cluster may be the one with the data, and clients
+    /// could mistake an empty result from this cluster for the true answer.
     pub fn check_only_cluster(&self) -> Result<(), ApiError> {
         let why = self.leaders.gate.second_cluster();
         why.map_or(Ok(()), |why| Err(ApiError::new(ErrorCode::Starting, why)))
@@ -142,8 +142,8 @@ impl ReadIndexes {
         self.try_once_without(None, wanted, timeout).await
     }
 
-    /// Like `try_once`, but with `without_node` a group fails unless a majority of its voters has all committed entries
-    /// without counting that node.
+    /// Like `try_once`. If `without_node` is given, a group also fails unless a majority of its voters has all
+    /// committed entries. The voter on that node doesn't count toward the majority.
     pub(crate) async fn try_once_without(
         &self,
         without_node: Option<u64>,
@@ -162,8 +162,8 @@ impl ReadIndexes {
         }
         let led_here = by_node.remove(&self.peers.own()).unwrap_or_default();
         let mut calls = by_node;
-        // A node that is asked anyway also serves as the witness: it says which leader its replicas follow in the
-        // groups that this node leads.
+        // A node that is asked anyway also serves as the witness. For each group that this node leads, the witness says
+        // which leader its own replica follows.
         let witness = calls.keys().next().copied();
         let witness = witness.filter(|_| !led_here.is_empty()).or_else(|| {
             let mut others = self.peers.others().into_iter();
@@ -197,7 +197,8 @@ impl ReadIndexes {
                 }
                 Err((asked, _)) if asked.is_empty() => {}
                 Err((asked, e)) => {
-                    // The node may be dead and replaced as leader. Without a replica here, nothing else would reveal that.
+                    // Forget the leader hints, because the node may be dead and replaced as leader. Without a local
+                    // replica, nothing else would reveal the change.
                     asked.iter().for_each(|group| self.leaders.hint(*group, None));
                     failure.get_or_insert(e);
                 }
@@ -221,7 +222,8 @@ impl ReadIndexes {
             // `None` removes a hint that turned out to be wrong.
             self.leaders.hint(group.group, group.leader_node);
             let code = match ErrorCode::from_name(&group.code).unwrap_or(ErrorCode::Internal) {
-                // The other voters may have replaced that leader without its knowledge.
+                // Treat this as a missing leader, so that it is retried. The other voters may have replaced that leader
+                // without its knowledge.
                 ErrorCode::NoQuorum => ErrorCode::NoLeader,
                 code => code,
             };
@@ -267,7 +269,8 @@ impl ReadIndexes {
             let what = format!("read index from node {node}: {}", status.message());
             (groups, ApiError::new(ErrorCode::NoLeader, what))
         })?;
-        // A follower responds too, after it has asked its leader. Releases before 0.7 don't name the leader's node.
+        // Update the leader hints, because the responding node may be a follower that has asked its leader. Releases
+        // before 0.7 don't name the leader's node.
         for found in response.groups.iter().filter(|found| found.code.is_empty()) {
             if found.leader_node.is_some() && found.leader_node != self.leaders.node(found.group) {
                 self.leaders.hint(found.group, found.leader_node);
@@ -339,8 +342,8 @@ impl ReadIndexes {
         })
     }
 
-    /// Turns a successful response into a failure unless a majority of the voters has all committed entries without
-    /// `node`.
+    /// Turns a successful response into a failure unless a majority of the voters has all committed entries. The voter
+    /// on `node` doesn't count toward that majority.
     fn require_copies(&self, mut reply: GroupReadIndex, node: u64) -> GroupReadIndex {
         let status = self
             .replicas

@@ -106,7 +106,7 @@ impl Replica {
 
     /// Whether the replica's state may be read without a read index. `serves` must be true, and the replica's log must
     /// have reached the entry that makes it a voter. The placement alone isn't enough, because it lists the new replica
-    /// of a wiped node as a voter while that is still empty.
+    /// of a wiped node as a voter while that replica is still empty.
     pub fn serves_stale_reads(&self) -> bool {
         let is_learner = self.group.status().role == Role::Learner;
         self.serves() && (!is_learner || mutant!("joining_replica_answers"))
@@ -136,7 +136,7 @@ impl Replica {
         to: ReplicaId,
         transfer: impl Future<Output = Result<(), TransferError>>,
     ) -> Result<(), TransferError> {
-        // A group whose disk hangs may not even accept the request.
+        // An outer timeout is needed, because a group whose disk hangs may not even accept the request.
         let timeout = 2 * TRANSFER_TIMEOUT;
         tokio::time::timeout(timeout, transfer)
             .await
@@ -153,8 +153,8 @@ impl Replica {
     pub(super) async fn led_by_another(&self, than: ReplicaId) {
         let mut status = self.status.clone();
         let known = self.leader();
-        // The known leader is ignored, because the caller may have learned of `than` from a redirect before this
-        // replica did.
+        // The leader that this replica already knows doesn't count. It may be outdated, because the caller may have
+        // learned of `than` from a redirect before this replica did.
         let moved = |s: &GroupStatus| s.leader != known && s.leader.is_some_and(|leader| leader != than);
         if status.wait_for(moved).await.is_err() {
             std::future::pending().await
@@ -190,7 +190,7 @@ impl Replica {
         self.closed.is_cancelled()
     }
 
-    /// Waits until the replica has left its group. Whoever holds it has to drop it then.
+    /// Waits until the replica has left its group. Every holder of the replica has to drop it then.
     pub async fn closed(&self) {
         self.closed.cancelled().await;
     }

@@ -85,7 +85,7 @@ impl Replicas {
         }
     }
 
-    /// Whether damage keeps a replica from being opened, and the node is ready without it.
+    /// Whether damage keeps a replica from being opened, and the node may be ready without that replica.
     pub(crate) fn is_dispensed_with(&self, key: LogKey) -> bool {
         self.is_dispensable(key.group) && self.unopened.read().contains_key(&key)
     }
@@ -102,7 +102,7 @@ impl Replicas {
         is_lost.then(|| format!("{} {NO_QUORUM}", self.describe(group)))
     }
 
-    /// Notes the damage that keeps a replica from being opened, or that there is none any more.
+    /// Records the damage that keeps a replica from being opened. `None` clears the record.
     pub(super) fn set_unopened(&self, key: LogKey, damage: Option<String>) {
         match damage {
             Some(damage) => self.unopened.write().insert(key, damage),
@@ -110,7 +110,7 @@ impl Replicas {
         };
     }
 
-    /// The replica that serves a group, or else the newest one.
+    /// Returns the replica that serves a group. If none serves, returns the group's newest open replica.
     fn open_of(&self, group: GroupId) -> Option<Arc<Replica>> {
         let open = self.open.read();
         let replicas = open.range((group, ReplicaId::MIN)..=(group, ReplicaId::MAX));
@@ -118,14 +118,14 @@ impl Replicas {
         replicas.max_by_key(|replica| replica.serves()).cloned()
     }
 
-    /// Waits until this node has a replica of `group`. It may not [serve](Replica::serves) yet.
+    /// Waits until this node has an open replica of `group`. That replica might not [serve](Replica::serves) yet.
     pub async fn until_open(&self, group: GroupId) -> Arc<Replica> {
         let mut changes = self.subscribe();
         loop {
             if let Some(replica) = self.open_of(group) {
                 return replica;
             }
-            // The sender lives as long as `self`.
+            // This can't fail, because the sender lives as long as `self`.
             let _ = changes.changed().await;
         }
     }
@@ -143,8 +143,8 @@ impl Replicas {
         all
     }
 
-    /// Returns every open replica, ordered by group and replica id. Unlike `all`, this includes those that don't serve,
-    /// such as the new replica that succeeds one that is leaving.
+    /// Returns every open replica, ordered by group and replica id. Unlike `all`, this includes replicas that don't
+    /// serve, such as the successor of a leaving replica.
     pub fn with_successors(&self) -> Vec<Arc<Replica>> {
         self.open.read().values().cloned().collect()
     }

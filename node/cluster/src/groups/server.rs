@@ -20,7 +20,7 @@ pub trait GroupHandler: Send + Sync {
     /// Returns the ids of the groups whose requests this handler serves.
     fn groups(&self) -> RangeInclusive<GroupId>;
 
-    /// Responds on this node or fails. It never forwards a request: the client does that.
+    /// Serves a request on this node, or fails. It never forwards a request, because the `GroupClient` does that.
     fn handle(&self, group: GroupId, request: Bytes) -> BoxFuture<'_, Result<Bytes, CallError>>;
 }
 

@@ -6,13 +6,14 @@ use std::time::Duration;
 use quorate_raft_log::{GroupId, GroupStatus};
 use tokio::time::Instant;
 
-/// A group is stalled once entries have waited this long without any commit. A slow disk commits more often.
+/// A group is stalled once entries have waited this long without any commit. Even a group with a slow disk commits more
+/// often than this.
 const STALLED_AFTER: Duration = Duration::from_secs(4);
 
 /// How far a leader has come: its term, and the index of the last entry that it has committed.
 type Progress = (u64, Option<u64>);
 
-/// Remembers since when entries have waited in each group that this node leads.
+/// For each group that this node leads, the time since which entries have been waiting for a commit.
 #[derive(Default)]
 pub(super) struct Stalls {
     waiting: BTreeMap<GroupId, (Progress, Instant)>,

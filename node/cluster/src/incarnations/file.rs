@@ -18,8 +18,8 @@ const VERSION: u8 = 1;
 /// The number of replaced directories that are remembered.
 const KEPT_REPLACED: usize = 16;
 
-/// The stored form of [`Conflict::Replaced`], chosen so that earlier releases refuse the directory too. No node has the
-/// id 0.
+/// The form in which [`Conflict::Replaced`] is stored. It uses a variant that earlier releases know, so that they
+/// refuse the directory too. The value is unambiguous, because no node has the id 0.
 const STORED_REPLACED: Conflict = Conflict::Behind { seen_by: 0 };
 
 /// The content of the file.
@@ -37,9 +37,9 @@ pub(super) struct Stored {
 pub(super) struct Known {
     /// The history that each peer has reported for itself, by node.
     pub(super) current: BTreeMap<u64, History>,
-    /// The histories of directories that were replaced, by meta replica and node. They are kept because a node that was
-    /// away may come back with a history of such a directory. A comparison then shows whether the directory was rolled
-    /// back meanwhile.
+    /// The histories of directories that were replaced, by meta replica and node. They are kept because a peer that was
+    /// away may return and report an earlier history of such a directory. A comparison then shows whether the directory
+    /// was rolled back meanwhile.
     pub(super) replaced: BTreeMap<(ReplicaId, u64), History>,
 }
 
@@ -53,8 +53,8 @@ impl Known {
         current.or_else(|| self.replaced.get(&(directory, node)))
     }
 
-    /// Compares `history` with what was known of its directory. Returns `None` unless `node` has had a later directory
-    /// since.
+    /// Compares `history` with what was known of its directory. Returns `None` if that directory hasn't been replaced
+    /// by a later directory of `node`.
     pub(super) fn replaced_standing(&self, node: u64, history: &History) -> Option<Standing> {
         let is_replaced = self.current.get(&node)?.directory > history.directory;
         let known = self.of(node, history.directory);
@@ -154,14 +154,15 @@ pub enum Conflict {
         /// The id of this node.
         node: u64,
     },
-    /// The node has since run with another data directory, and has got new replica ids there.
+    /// The node has run with another data directory since it last used this one, and got new replica ids for that other
+    /// directory.
     #[error("has been replaced: the node has run with another one since")]
     #[serde(skip)]
     Replaced,
 }
 
 impl Conflict {
-    /// The error that keeps a directory with this conflict from being used.
+    /// Returns the error with which a directory that has this conflict is refused.
     pub(super) fn refusing(self, dir: &DataDir) -> StartError {
         let dir = dir.path().to_path_buf();
         match self {
@@ -198,7 +199,7 @@ pub enum StartError {
         /// The nodes that belong to the other instance.
         nodes: Vec<u64>,
     },
-    /// The directory has to rejoin, which takes a [restart](StartError::needs_restart).
+    /// The node has to rejoin its cluster with this directory, which requires a [restart](StartError::needs_restart).
     #[error(
         "the node has run with another data directory since it last used {dir}, so it restarts and rejoins under new \
          replica ids"
@@ -257,7 +258,8 @@ impl Stored {
     }
 }
 
-/// Lets a directory that was refused take part again, as it is. Returns why it was refused.
+/// Lets a directory that was refused take part in the cluster again, with the data that it has. Returns the conflict
+/// for which it was refused.
 pub fn accept_rollback(dir: &DataDir) -> Result<Conflict, StartError> {
     let mut stored = Stored::read(dir)?;
     let conflict = stored

@@ -1,9 +1,10 @@
-//! The incarnations of one data directory, one for each start, and whether a later report of them continues an earlier one.
+//! The incarnations of one data directory, one for each start. This module also decides whether a reported history
+//! continues the history that was reported before.
 
 use quorate_raft_log::ReplicaId;
 use serde::{Deserialize, Serialize};
 
-/// The number of incarnations that are remembered while all peers know the last one.
+/// The number of incarnations that are remembered while all peers know the latest incarnation.
 const KEPT_INCARNATIONS: usize = 16;
 /// The maximum number of incarnations that are remembered while a peer is away. When the peer returns, the list must
 /// still contain the last incarnation that it knows.
@@ -18,23 +19,25 @@ struct Incarnation {
     id: u64,
     /// The time of the start by the node's clock, in ms since the Unix epoch.
     at_ms: i64,
-    /// A counter that rises in each second in which the log grows, so that restoring an image of a running node is
-    /// detected too.
+    /// A counter that rises in each second in which the log grows. It reveals a rollback to a disk image that was taken
+    /// while the node was running.
     ticks: u64,
 }
 
 /// The last starts of a data directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct History {
-    /// The directory's replica of the meta group. A node's next directory has a higher one.
+    /// The id of the directory's replica of the meta group, which identifies the directory. A node's next directory has
+    /// a higher id.
     pub(super) directory: ReplicaId,
     /// The starts, the oldest first.
     incarnations: Vec<Incarnation>,
-    /// Whether the operator has accepted that the directory is an old one. This holds until its next start is counted.
+    /// Whether the operator has accepted that the directory was rolled back. The flag stays set until the directory's
+    /// next start is counted.
     pub(super) accepts_rollback: bool,
 }
 
-/// How a directory compares with what was known of it.
+/// How a directory's history compares with the history that was known of it before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Standing {
     /// The directory has everything that was known of it.
@@ -68,7 +71,7 @@ impl History {
         self.accepts_rollback = false;
     }
 
-    /// Forgets old starts. Call it only when every peer has stored the last one.
+    /// Forgets old starts. Call this only when every peer has stored the latest start.
     pub(super) fn trim(&mut self) {
         self.incarnations
             .drain(..self.incarnations.len().saturating_sub(KEPT_INCARNATIONS));
@@ -88,7 +91,7 @@ impl History {
             .map(|start| start.id)
     }
 
-    /// Whether both end in the same start.
+    /// Whether this history and `other` end with the same start.
     pub(super) fn is_same_start(&self, other: &History) -> bool {
         let last = |history: &History| history.incarnations.last().map(|last| last.id);
         last(self) == last(other)
@@ -119,8 +122,8 @@ impl History {
         }
     }
 
-    /// Whether this history includes the last start of `other`. That is assumed in two cases: the start is too old to
-    /// be remembered here, or this history belongs to a later directory.
+    /// Whether this history includes the last start of `other`. It is also assumed to include that start in two cases:
+    /// the start is too old to be remembered here, or this history belongs to a later directory.
     fn reaches(&self, other: &History) -> bool {
         if self.directory != other.directory {
             return self.directory > other.directory;

@@ -1,16 +1,17 @@
 //! Detects a data directory that was rolled back to an earlier state (IDS-5).
 //!
-//! Raft relies on a replica never forgetting what it has synced. A restored disk image has forgotten, and can't know
-//! it. So each node numbers its starts (*incarnations*), and its peers remember the numbers. A node *admits* a peer,
-//! and exchanges data with it, only after it has compared each side's starts with what the other side remembers.
+//! Raft relies on a replica never forgetting what it has synced. A replica that was restored from a disk image has
+//! forgotten its latest state, and can't detect that by itself. So each node numbers its starts (*incarnations*), and
+//! its peers remember the numbers. A node *admits* a peer, and exchanges data with it, only after it has compared each
+//! side's starts with what the other side remembers.
 //!
-//! A start is counted only when the node is about to work with a peer. So a directory that is merely behind has done no
-//! harm, and its node stops. A directory that has counted a start after its rollback has helped to write another
-//! history. Then the node that remembers the abandoned history stops, because its replicas may hold the only copy of
-//! the writes in that history.
+//! A start is counted only when the node is about to work with a peer. So a rolled-back directory that hasn't counted a
+//! start has done no harm, and its node stops. A directory that has counted a start after its rollback has helped to
+//! write another history. In that case the node that remembers the abandoned history stops, because its replicas may
+//! hold the only copy of the writes in that history.
 //!
-//! A directory that the node has replaced by another one is outdated too, but its replicas aren't members any more. So
-//! it can rejoin as an empty one does.
+//! A directory that the node has replaced by another directory is outdated too, but its replicas aren't members of
+//! their groups any more. So it can rejoin like an empty directory.
 
 mod file;
 mod history;
@@ -71,8 +72,8 @@ struct State {
     confirmed: BTreeSet<u64>,
     /// Whether the start of this process is on disk.
     is_counted: bool,
-    /// How many batches the log had written at the last probe. `is_tick_due` says whether a tick has to be stored for
-    /// them.
+    /// How many batches the log had written at the last probe. `is_tick_due` says whether the log's growth still has to
+    /// be stored as a tick of the incarnation.
     batches: u64,
     is_tick_due: bool,
     /// Peers that are admitted as soon as the start of this process is on disk.
@@ -119,7 +120,7 @@ enum Outcome {
     Refused(Refusal),
     /// The operator has accepted this node's rollback, but the peer still remembers the later state.
     NotYetAccepted,
-    /// The peer knows a later directory of this node.
+    /// The peer knows that this node has since run with another directory.
     KnowsSuccessor,
 }
 
@@ -160,7 +161,7 @@ impl Incarnations {
         }
     }
 
-    /// Whether the node has run with another directory since this one.
+    /// Whether the node has run with another directory since it last used this one.
     pub(crate) fn is_replaced(&self) -> bool {
         self.state.lock().stored.conflict == Some(Conflict::Replaced)
     }
@@ -170,17 +171,18 @@ impl Incarnations {
         self.has_yielded.load(Ordering::Relaxed)
     }
 
-    /// The file that keeps this node from serving, if it has yielded and no recovery has chosen its cluster since.
+    /// Returns the path of the file that keeps this node from serving. Returns `None` if the node hasn't yielded, or if
+    /// a recovery has chosen its cluster since it yielded.
     pub(crate) fn yield_file(&self, own: &ClusterInstance) -> Option<PathBuf> {
         let has_yielded = self.has_yielded() && own.began_empty_ms().is_some();
         has_yielded.then(|| self.dir.path().join(yielded::FILE))
     }
 
-    /// Yields to an earlier cluster if a responding peer belongs to one: records a claim on that peer's behalf, and
-    /// stores that this node has yielded.
+    /// Yields to an earlier cluster if a responding peer belongs to one. To yield, it records a claim on that peer's
+    /// behalf, and stores that this node has yielded.
     ///
-    /// A node that requires credentials and has no certificates ignores the claims that peers send. It can trust a
-    /// response, though, because it has dialled the peer itself.
+    /// A node that requires credentials and has no certificates ignores the claims that peers send. Such a node can
+    /// trust a response, though, because it has dialled the peer itself.
     async fn yield_to_earlier(
         &self,
         own: &ClusterInstance,
@@ -239,8 +241,8 @@ impl Incarnations {
         known.is_some_and(|known| known.last_ids().any(|id| ids.contains(&id)))
     }
 
-    /// Returns the encoded report for a caller. The starts of third nodes are sent only when the caller needs them to
-    /// admit this node, because they grow with the cluster.
+    /// Returns the encoded report for a caller. The starts of third nodes are included only when the caller needs them
+    /// to admit this node, because their size grows with the cluster.
     pub(crate) fn report(&self, request: &HelloRequest) -> Bytes {
         let state = self.state.lock();
         let own = state.stored.own.clone();
@@ -294,11 +296,12 @@ impl Incarnations {
     /// Waits until a round of probes ends in which some peer agrees with this directory, or no peer responds. Until
     /// then the directory may be the wrong one, and not even a `local` read should see it.
     pub async fn unopposed(&self) {
-        // The sender lives as long as `self`.
+        // This can't fail, because the sender lives as long as `self`.
         let _ = self.unopposed.subscribe().wait_for(|is| *is).await;
     }
 
-    /// Ends all exchange with peers, and keeps the node from starting again. Returns the error that it ends with.
+    /// Ends all exchange with peers, and keeps the node from starting again. Returns the error with which the node has
+    /// to stop.
     pub async fn refuse(self: &Arc<Self>, peers: &Peers, conflict: Conflict) -> StartError {
         {
             let mut state = self.state.lock();
@@ -315,9 +318,9 @@ impl Incarnations {
         conflict.refusing(&self.dir)
     }
 
-    /// Stores this start once a peer agrees, and afterwards a tick whenever the log has grown. A failed write is
-    /// retried after the next probe: the peers haven't learned of the change, and a shortage of open files or of space
-    /// must not end the node.
+    /// Stores this start as soon as a peer agrees, and afterwards stores a tick whenever the log has grown. A failed
+    /// write is retried after the next probe. That is safe because the peers haven't learned of the change, and it
+    /// keeps a shortage of file descriptors or disk space from stopping the node.
     pub async fn run(self: Arc<Self>, peers: Arc<Peers>) {
         let mut has_failed = false;
         loop {
@@ -498,13 +501,15 @@ impl State {
     }
 }
 
-/// Returns why a node of the cluster instance `own` must exchange nothing with this peer, if it must not.
+/// Returns the reason why a node of the cluster instance `own` must exchange nothing with this peer, or `None` if there
+/// is no such reason.
 fn refusal_of(own: &ClusterInstance, response: &HelloResponse, now_ms: i64) -> Option<Refusal> {
     let theirs = &ClusterInstance::of_peer(response)?;
     if own == theirs {
         None
     } else if own.differs_by_recovery(theirs) {
-        // The survivors of a lost majority get their new origin one after another.
+        // A recovery is probably under way. The survivors of a lost majority get their new origin one after another, so
+        // their origins differ for a while.
         Some(Refusal::Recovering)
     } else if theirs.yields_to(own, response.has_yielded, now_ms) {
         Some(Refusal::SecondCluster)
@@ -533,8 +538,8 @@ fn other_majority(
 }
 
 /// Whether the cluster has given this node new replicas since it last ran with this directory. The member list shows
-/// that even if the node was stopped before it could use them. A node that reaches no member stays as it is, so that
-/// its samples can be exported.
+/// the new replicas even if the node was stopped before it could use them. A node that reaches no member doesn't count
+/// as replaced, so that its samples can still be exported.
 fn is_replaced(identity: &Identity, peers: &Peers, outcomes: &[(u64, Outcome)]) -> bool {
     let listed = peers.member_list();
     let listed = listed.and_then(|member_list| member_list.meta_replicas.get(&identity.node_id).copied());
@@ -545,7 +550,7 @@ fn is_replaced(identity: &Identity, peers: &Peers, outcomes: &[(u64, Outcome)]) 
     })
 }
 
-/// Whether the starts are ignored because a mutant is active whose planted bug they would hide.
+/// Whether the starts are ignored. They are ignored while a planted bug is active that their comparison would hide.
 fn are_ignored() -> bool {
     let planted = [
         mutant!("rollback_unnoticed"),

@@ -1,5 +1,6 @@
-//! The file `YIELDED`: it exists if this node's cluster has [yielded](crate::ClusterInstance::yields_to) to an earlier one. So a
-//! second cluster doesn't serve again just because the node with the data stops. The operator deletes it to keep that cluster.
+//! The file `YIELDED`, which exists if this node's cluster has [yielded](crate::ClusterInstance::yields_to) to an
+//! earlier cluster. The file keeps the yielding cluster from serving again when the earlier cluster's node stops. To
+//! keep the yielding cluster, the operator deletes the file.
 
 use crate::identity::{DataDir, IdentityError};
 

@@ -56,8 +56,8 @@ pub struct StoredToken {
     pub scopes: Vec<String>,
     /// When the token was made, in milliseconds since 1970.
     pub created_ms: i64,
-    /// When the token expires. The node that receives the token in a request checks that, because replicas share no
-    /// clock.
+    /// When the token expires. The expiry is checked by the node that receives the token in a request, and not by the
+    /// state machine, because replicas share no clock.
     pub expires_ms: i64,
 }
 

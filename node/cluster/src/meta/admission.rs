@@ -130,8 +130,8 @@ impl Admit {
         let invitation = invitation.ok_or(AdmissionError::UnknownToken)?;
         let wanted = self.node.id;
         let invited = match invitation.used_by {
-            // A repeated request gets a new certificate, so it must be refused after the invitation expires, just like
-            // a first request.
+            // A repeated request would get a new certificate. So it must be refused after the invitation expires, just
+            // like a first request.
             Some((id, _)) if self.now_ms >= invitation.expires_ms => return Err(AdmissionError::Used(id)),
             // The request can't be repeated after a later join, because its response would name replicas that are gone.
             Some((id, nonce)) if nonce == self.nonce && cluster.joins.get(&id) == Some(&nonce) => Some(id),

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 /// Bytes that a document is charged in addition to its tenant, name and body. This bounds the number of tiny documents.
 const OVERHEAD_BYTES: usize = 128;
 
-/// What a document is for. Variants are stored by position, so a new one must be appended, and needs a new format
-/// level.
+/// What a document is for. Variants are stored by position, so a new variant must be appended. It also needs a new
+/// format level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DocumentKind {
     /// A tenant's cleaning configuration, and the progress of its aggregation.
@@ -34,8 +34,8 @@ pub enum DocumentKind {
 
 impl DocumentKind {
     /// Returns the kind's name in messages, and its limits in bytes: for one document, for a tenant, and for all
-    /// tenants. There are limits because the meta state is one row, and its snapshot one message. Applying a change
-    /// depends on these numbers, so only a new format level may change them.
+    /// tenants. The limits are needed because the meta state is stored as one row, and its snapshot is sent as one
+    /// message. Applying a change depends on these numbers, so only a new format level may change them.
     fn bounds(self) -> (&'static str, [usize; 3]) {
         match self {
             DocumentKind::WriteRules => ("rules for writes", [256 << 10, 512 << 10, 4 << 20]),
@@ -103,7 +103,8 @@ impl DocumentChange {
 pub enum DocumentOutcome {
     /// The document has this revision now. After a removal, this is the value of [`Documents::revision`].
     Stored(u64),
-    /// Nothing changed, because the document has another revision than expected. This is its current state.
+    /// Nothing changed, because the document doesn't have the expected revision. The variant holds the document's
+    /// current state.
     Conflict(Option<Document>),
     /// Nothing changed, because a size limit would be exceeded. The message names the limit.
     Full(String),
@@ -136,7 +137,8 @@ impl Documents {
         self.of_tenant(kind, tenant)?.get(name)
     }
 
-    /// A tenant's documents, if it has any. While the `Arc` is the same, none of them has changed.
+    /// Returns a tenant's documents, if it has any. As long as this returns the same `Arc`, none of those documents has
+    /// changed.
     pub fn of_tenant(&self, kind: DocumentKind, tenant: &str) -> Option<&Arc<DocumentsByName>> {
         Some(&self.kinds.get(&kind)?.get(tenant)?.by_name)
     }
@@ -151,8 +153,8 @@ impl Documents {
         tenants.map(|(tenant, held)| (tenant, &held.by_name))
     }
 
-    /// Whether the documents of a kind are the same here and in `other`. It compares pointers, so equal documents that were
-    /// loaded twice, as from a snapshot, count as different.
+    /// Whether the documents of a kind are the same here and in `other`. It compares pointers, so equal documents count
+    /// as different if they were loaded separately, for example from a snapshot.
     pub(crate) fn shares_kind_with(&self, other: &Documents, kind: DocumentKind) -> bool {
         self.kinds.get(&kind).map(Arc::as_ptr) == other.kinds.get(&kind).map(Arc::as_ptr)
     }

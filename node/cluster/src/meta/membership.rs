@@ -25,7 +25,8 @@ pub enum MemberCommand {
         /// The new state of the nodes.
         state: NodeState,
     },
-    /// Removes a node that is [`NodeState::Removing`] and holds only a learner of the meta group. The planner proposes it.
+    /// Removes a node that is [`NodeState::Removing`] and holds only a learner of the meta group. The planner proposes
+    /// this command.
     Remove(u64),
     /// Begins or ends a maintenance window.
     SetMaintenance {
@@ -108,7 +109,7 @@ fn check_node(zone: Option<&str>, weight: Option<f64>) -> Result<(), MemberError
     if zone.is_some_and(|zone| zone.len() > MAX_ZONE_BYTES || zone.contains(char::is_control)) {
         return Err(MemberError::Zone);
     }
-    // NaN is in no range.
+    // This check also refuses NaN, which no range contains.
     match weight.filter(|weight| !(MIN_WEIGHT..=MAX_WEIGHT).contains(weight)) {
         Some(weight) => Err(MemberError::Weight(weight)),
         None => Ok(()),
@@ -152,7 +153,8 @@ impl Cluster {
         }
         let stored = self.members.settings.get(setting);
         match setting.kind {
-            // Groups are also added when the first record arrives, which doesn't change the stored setting.
+            // The existing groups are counted too. Groups are also added when the first record arrives, and that
+            // doesn't change the stored setting.
             SettingKind::Groups(first) => {
                 stored.max(self.groups.range(first..first + MAX_GROUPS_OF_SIGNAL).count() as u64)
             }

@@ -1,4 +1,5 @@
-//! The commands that change where a group's replicas are. Each may be repeated, and a late one changes nothing.
+//! The commands that change where a group's replicas are. Each command is idempotent, and a command that arrives late
+//! changes nothing.
 
 use std::sync::Arc;
 
@@ -31,7 +32,7 @@ pub enum MoveCommand {
     Begin {
         /// The voters that the plan was made for. The command is refused if the group has others by now.
         voters: Vec<ReplicaId>,
-        /// The nodes that get a voter. One that has a learner keeps that replica.
+        /// The nodes that get a voter. If such a node has a learner, that learner becomes the voter.
         add: Vec<u64>,
         /// The nodes whose voters leave.
         remove: Vec<u64>,
@@ -58,8 +59,8 @@ pub enum MoveCommand {
         /// The move.
         id: u64,
     },
-    /// Gives a group learners on exactly these nodes, except on those that hold another replica of it. This is refused
-    /// for the meta group, because every node must keep its replica of that group.
+    /// Gives a group learners on exactly these nodes. A node that holds a replica of the group in another role gets no
+    /// learner. The command is refused for the meta group, because every node must keep its replica of that group.
     SetLearners(Vec<u64>),
     /// Sets the node that should lead. It must hold a voter.
     PreferLeader(u64),
@@ -128,7 +129,8 @@ pub(super) fn apply(cluster: &mut Cluster, group: GroupId, command: MoveCommand)
             });
         }
         MoveCommand::Promote { id, caught_up } => match step_of(&info, id) {
-            // The damage was found after the move began. The move ends, so that the repair can begin.
+            // The move would drop the last intact voter, because damage was found after it began. End the move, so that
+            // the repair can begin.
             Some(MoveStep::CatchingUp { joining, replaced })
                 if joining.is_empty() && scrubs.drops_last_intact(group, &info, &replaced) =>
             {
@@ -241,7 +243,8 @@ fn promote(info: &mut GroupInfo, id: u64, caught_up: &[ReplicaId]) -> Result<(),
         MoveStep::Switching { .. } => return Ok(()),
         MoveStep::CatchingUp { joining, replaced } => (joining, replaced),
     };
-    // A node that lost its data meanwhile has a new replica, which hasn't caught up.
+    // Refuse if the joining replicas have changed. A node that lost its data meanwhile has a new replica, which hasn't
+    // caught up.
     if !are_same(&joining, caught_up) {
         return Err(MoveError::Outdated);
     }
@@ -259,8 +262,8 @@ fn promote(info: &mut GroupInfo, id: u64, caught_up: &[ReplicaId]) -> Result<(),
     Ok(())
 }
 
-/// Makes `voters` the wanted voters. The result is a promoted move like any other, so it finishes correctly even if
-/// Raft has meanwhile changed to the voters of the original move.
+/// Makes `voters` the wanted voters. The result is an ordinary move in the step `Switching`. So it finishes correctly
+/// even if Raft has meanwhile changed to the voters of the original move.
 fn revert(info: &mut GroupInfo, voters: &[ReplicaId], new_id: u64) -> Result<(), MoveError> {
     let (staying, leaving): (Vec<ReplicaInfo>, _) = info.serving().partition(|r| voters.contains(&r.replica));
     let first = staying.first().filter(|_| are_same(&staying, voters));

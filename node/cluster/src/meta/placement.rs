@@ -36,8 +36,8 @@ pub fn is_scrubbed(group: GroupId) -> bool {
 /// Replica ids below this are given out at the bootstrap, by the position of the node.
 pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
 
-/// A cluster that is restored from a backup numbers its first meta replicas from here on. None of them bootstraps the
-/// group: the one with this id begins with the restored state, and sends it to the others.
+/// The first id of the meta replicas of a cluster that is restored from a backup. None of those replicas bootstraps the
+/// group. Instead, the replica with this id begins with the restored state, and sends that state to the others.
 pub const FIRST_RESTORED_REPLICA: ReplicaId = 501;
 
 /// A replica of a group and where it lives.
@@ -119,7 +119,7 @@ pub struct Move {
 /// A Raft group and the nodes that should hold it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupInfo {
-    /// The wanted voters. Raft's own membership follows through the reconciler.
+    /// The wanted voters. The reconciler changes Raft's own membership to match them.
     pub replicas: Vec<ReplicaInfo>,
     /// The node that should lead while it can.
     pub preferred_leader: u64,
@@ -205,8 +205,9 @@ impl GroupInfo {
         all.find(|r| r.replica == replica).map(|r| r.node)
     }
 
-    /// Replaces the replica of `node`, which has lost its data, by one with the id `next_replica`, and increments that.
-    /// A leaving replica is dropped instead, except in the meta group, of which every node keeps a replica.
+    /// Replaces the replica of `node`, which has lost its data, by a new replica with the id `next_replica`, and
+    /// increments `next_replica`. A leaving replica is dropped instead. The exception is the meta group, of which every
+    /// node keeps a replica.
     pub(super) fn renew(&mut self, group: GroupId, node: u64, next_replica: &mut ReplicaId) {
         let joining = match self.moving.as_mut().map(|moving| &mut moving.step) {
             Some(MoveStep::CatchingUp { joining, .. }) => joining.as_mut_slice(),

@@ -17,10 +17,10 @@ pub struct Recovery {
     pub survivors: BTreeSet<u64>,
     /// The groups that have lost their majority.
     pub groups: BTreeMap<GroupId, Revival>,
-    /// An id above every replica id that the lost nodes may know. If a state's `next_replica` has reached this id, the
-    /// state has already applied this command.
+    /// An id above every replica id that the lost nodes may know. If the meta state's own `next_replica` has reached
+    /// this id, the command was already applied.
     pub next_replica: ReplicaId,
-    /// The change of the document that says where the groups in `Revival::Bootstrapped` get their data from.
+    /// The change of a document. That document says where the groups in `Revival::Bootstrapped` get their data from.
     pub seeds: DocumentChange,
 }
 
@@ -40,8 +40,8 @@ pub enum Revival {
 }
 
 impl Cluster {
-    /// Returns this new cluster with everything that users have stored in `backed_up`. Nodes, replicas and invitations
-    /// stay as they are.
+    /// Returns this new cluster, extended with everything that users have stored in `backed_up`. The new cluster keeps
+    /// its own nodes, replicas and invitations.
     pub fn restored_from(mut self, backed_up: Cluster) -> Cluster {
         Arc::make_mut(&mut self.members).settings = backed_up.members.settings.clone();
         let mut restored = Cluster {
@@ -99,7 +99,8 @@ fn drop_lost(group: GroupId, info: &mut GroupInfo, survivors: &BTreeSet<u64>) {
     info.replicas.retain(survives);
     match info.moving.as_mut().map(|moving| &mut moving.step) {
         Some(MoveStep::CatchingUp { joining, .. }) => {
-            // Every node keeps its replica of the meta group.
+            // The joining replicas are dropped. In the meta group they become learners instead, because every node
+            // keeps its replica of that group.
             info.learners
                 .extend(joining.drain(..).filter(|_| group == META_GROUP));
             info.moving = None;

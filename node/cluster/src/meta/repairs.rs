@@ -13,7 +13,7 @@ use super::nodes::NodeState;
 use super::placement::{Move, MoveReason, MoveStep, is_scrubbed};
 use super::scrubs::{Damage, ScrubPass, scrubbed};
 
-/// A longer description of damage is cut off, because every node stores it.
+/// The maximum length of a description of damage. A longer description is truncated, because every node stores it.
 const MAX_DAMAGE_CHARS: usize = 400;
 
 /// A change of the [`Scrubs`](super::scrubs::Scrubs). Variants are stored by position, so new ones must be appended.
@@ -118,8 +118,8 @@ fn report(
         }
         (Some(what), Some(known)) if known.is_outdated_by(&what) => known.what = what,
         (Some(_), Some(_)) => {}
-        // A clean pass clears the damage, because the damaged rows may have expired. That doesn't hold for a pass that
-        // began before the report: it may have read the rows before they were damaged.
+        // A clean pass clears the damage, because the damaged rows may have expired. A pass that began before the
+        // damage was reported clears nothing, because it may have read the rows before they were damaged.
         (None, _) => {
             let began = pass.map_or(0, |pass| pass.epoch);
             record.damage.take_if(|damage| damage.epoch <= began);

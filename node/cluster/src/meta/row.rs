@@ -93,7 +93,7 @@ pub fn snapshot_of_cluster(cluster: Cluster) -> Result<Vec<u8>, String> {
     row.encode()
 }
 
-/// Why a row can't be read. Only damage is a reason to give the data up.
+/// Why a row can't be read. Of these errors, only damage justifies discarding the data.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RowError {
     #[error("the state of the cluster is damaged ({0})")]
@@ -304,7 +304,7 @@ mod tests {
             cluster.members = Arc::new(members());
             add_moves(&mut cluster);
         }
-        // The ring has golden files of its own.
+        // A placeholder is enough for the ring, which has golden files of its own.
         cluster.ring = vec![7; 3];
         Row {
             term: 3,
@@ -316,7 +316,7 @@ mod tests {
         }
     }
 
-    /// Other nodes read these bytes, and later versions too.
+    /// The encoding must not change, because other nodes and later versions read these bytes.
     #[test]
     fn rows_keep_their_bytes() {
         let golden = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");

@@ -15,7 +15,7 @@ pub(crate) const UNOPENED: &str = "it can't be opened: ";
 pub(crate) const NO_QUORUM: &str = "has no quorum, because too many of its replicas can't be opened; \
     `quorate cluster recover` continues it from a surviving replica or a backup";
 
-/// One reading of a replica, to its end or to its first damage.
+/// One scrub of a replica. It reads to the replica's end, or stops at the first damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubPass {
     /// The [`Scrubs::epoch`] that the replica's node knew when the pass began.
@@ -36,8 +36,8 @@ pub struct Damage {
 }
 
 impl Damage {
-    /// Whether a later report `what` should replace this one. That is the case if the replica couldn't be opened and
-    /// now can, or the reverse.
+    /// Whether a later report, with the description `what`, should replace this report. It should if the replica
+    /// couldn't be opened before and now can, or the reverse.
     pub fn is_outdated_by(&self, what: &str) -> bool {
         self.what.starts_with(UNOPENED) != what.starts_with(UNOPENED)
     }
@@ -88,7 +88,7 @@ pub enum RepairState {
     /// The voters that aren't known to be damaged are down.
     #[error("it can't be repaired while the nodes with the other replicas are down; start them")]
     PeersDown,
-    /// The voters that can be opened are no majority, so no leader can replace the others.
+    /// The voters that can be opened aren't a majority, so there is no leader that could replace the damaged voters.
     #[error("it can't be repaired: its group {NO_QUORUM}")]
     NoQuorum,
 }
@@ -133,8 +133,8 @@ impl Scrubs {
         scrubbed(info).filter(move |held| self.is_damaged(group, held.replica))
     }
 
-    /// Whether damage has cost the group its quorum: the voters that can still be opened are no majority. `voteless` is
-    /// a new voter, which doesn't count until a leader has admitted it.
+    /// Whether damage has cost the group its quorum, because the voters that can still be opened aren't a majority.
+    /// `voteless` is a new voter that doesn't count, because it can't vote until a leader has admitted it.
     pub fn lacks_quorum(&self, group: GroupId, info: &GroupInfo, voteless: Option<ReplicaId>) -> bool {
         let is_unopened = |voter: &ReplicaInfo| {
             let damage = self.damage(group, voter.replica);
@@ -145,8 +145,8 @@ impl Scrubs {
         voters.iter().any(is_unopened) && voters.iter().filter(votes).count() * 2 <= voters.len()
     }
 
-    /// Whether removing the voters on the nodes `removed` would leave only damaged voters, although one of those
-    /// removed may be intact.
+    /// Whether removing the voters on the nodes `removed` would remove every voter that isn't known to be damaged.
+    /// Returns `false` if all voters are damaged already.
     pub fn drops_last_intact(&self, group: GroupId, info: &GroupInfo, removed: &[u64]) -> bool {
         let voters = info.replicas.iter();
         let mut intact = voters
@@ -176,7 +176,7 @@ impl Scrubs {
         is_voter(info, replica) && is_intact && !self.is_awaited(group, info, replica)
     }
 
-    /// How far the repair of the damaged replica `held` is.
+    /// Returns the progress of the repair of the damaged replica `held`.
     pub fn repair_state(
         &self,
         (group, info): (GroupId, &GroupInfo),

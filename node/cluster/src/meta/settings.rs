@@ -110,7 +110,7 @@ mod tests {
 
     use super::*;
 
-    /// Logs hold these bytes, and nodes of release 0.6 read them.
+    /// The encoding must not change, because logs hold these bytes, and nodes of release 0.6 read them.
     #[test]
     fn changes_keep_their_bytes() {
         let changes = [(REPLICATION_FACTOR, 5), (REBALANCE, 1), (SCRUB_INTERVAL, 1_000)];

@@ -76,7 +76,7 @@ pub enum Command {
     RevokeToken(String),
     /// Notes a change that somebody is about to make.
     Record(StoredChange),
-    /// Adds a user, or replaces the one of this name.
+    /// Adds a user, or replaces an existing user of the same name.
     AddUser {
         /// The name.
         name: String,

@@ -16,8 +16,8 @@ use crate::meta::{META_CF, META_GROUP, MetaMachine, MetaState, row_key, stored_r
 
 static SPEC: KindSpec = KindSpec {
     is_in_status: true,
-    // Meta commands must get through when disks are full, because they are the way out: they shorten the retention and
-    // add nodes.
+    // Meta commands must get through when disks are full, because they are needed to free space: they shorten the
+    // retention and add nodes.
     ignores_shortages: true,
     ..KindSpec::new("the meta group", META_GROUP..=META_GROUP)
 };

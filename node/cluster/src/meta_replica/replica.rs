@@ -36,7 +36,8 @@ impl MetaReplica {
     }
 }
 
-/// Makes the meta state durable now. Call it before a step that is safe only if a restart would find that state.
+/// Makes the meta state durable now. Call this before any step that is safe only if the node would still have this
+/// state after a restart.
 pub async fn flush_meta(meta: &MetaReplica) {
     purge_after_flush(&meta.group, ReplicaState::flush(&meta.machine).await).await;
 }

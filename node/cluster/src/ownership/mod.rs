@@ -94,9 +94,9 @@ impl Ownership {
         }
     }
 
-    /// Returns the term in which this node owns a key, or `None` if it doesn't own it. Between two different terms,
-    /// other nodes may have owned the key. A node that loses a key and gets it back in the same term was its only
-    /// owner.
+    /// Returns the term in which this node owns a key, or `None` if it doesn't own the key. If two calls return
+    /// different terms, other nodes may have owned the key in between. If a node loses a key and gets it back in the
+    /// same term, no other node has owned the key.
     pub fn term(&self, key: WorkKey<'_>) -> Option<u64> {
         let view = self.view.get().filter(|view| !view.is_quiet())?;
         let group = key.group(&view)?;
@@ -121,7 +121,7 @@ impl Ownership {
             if let Some(term) = self.term(key) {
                 return term;
             }
-            // The sender lives as long as `self`.
+            // This can't fail, because the sender lives as long as `self`.
             let _ = changes.changed().await;
         }
     }
@@ -143,7 +143,7 @@ impl Ownership {
         let mut stalled = log.stalled();
         loop {
             open.mark_unchanged();
-            // A node whose disk hangs can't even store that it has lost an election.
+            // A node whose disk hangs owns nothing, because it can't even store that it has lost an election.
             let is_stalled = *stalled.borrow_and_update();
             let groups = if is_stalled { Vec::new() } else { log.groups() };
             let mut terms = BTreeMap::new();
@@ -157,7 +157,7 @@ impl Ownership {
             }
             self.publish(terms);
             tokio::select! {
-                // The sender lives as long as `log`.
+                // This can't fail, because the sender lives as long as `log`.
                 _ = open.changed() => {}
                 Ok(()) = stalled.changed() => {}
                 Some(()) = changes.next() => {}
@@ -166,7 +166,8 @@ impl Ownership {
     }
 
     fn publish(&self, terms: BTreeMap<GroupId, u64>) {
-        // Each scrape target subscribes, so a needless notification wakes thousands of tasks.
+        // Notify only if the terms have changed. Each scrape target subscribes, so a needless notification would wake
+        // thousands of tasks.
         if *self.terms.read() != terms {
             *self.terms.write() = terms;
             self.changes.send_replace(());
@@ -223,7 +224,7 @@ impl LeaderState {
         };
         let mut status = group.watch_leadership();
         tokio::select! {
-            // The sender lives as long as `group`.
+            // This can't fail, because the sender lives as long as `group`.
             _ = status.wait_for(|status| leader_term(status) != term) => {}
             () = quorum_changed => {}
         }

@@ -90,7 +90,8 @@ async fn form_with(network: &Arc<TestNetwork>, count: u64, of_others: &GroupConf
         node.set_view(&test_cluster());
         groups.push(node.open_with(SHARD, *id, &ids, of_others).await);
     }
-    // A leader needs only a majority, so a test could cut it off before the last replica has any entry.
+    // Wait for all replicas. A leader needs only a majority, so a test could otherwise cut it off before the last
+    // replica has any entry.
     for group in &groups {
         group.wait_applied(1, TIMEOUT).await.unwrap();
     }
@@ -142,7 +143,7 @@ async fn a_leader_whose_majority_comes_back_owns_its_keys_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_owns_nothing_while_its_disk_hangs() {
-    // A single replica is its own majority, so only the disk can be the reason.
+    // A single replica is its own majority, so only the disk can make the node lose ownership.
     let nodes = form(&Arc::default(), 1).await;
     let node = &nodes[0];
     let before = owner(&nodes, [1]).await;
@@ -185,7 +186,7 @@ async fn a_new_view_wakes_subscribers_only_if_keys_may_have_moved() {
         (eight_shards(), true),
     ] {
         view.set(Arc::new(View::new(&cluster).unwrap()));
-        // Paused time advances only when every task is idle.
+        // This timeout isn't a race, because paused time advances only when every task is idle.
         let woken = tokio::time::timeout(Duration::from_secs(1), changes.changed()).await;
         assert_eq!(woken.is_ok(), wakes);
     }

@@ -24,7 +24,7 @@ pub(super) struct Addresses {
     /// The address from the meta state.
     pub(super) listed: Option<String>,
     /// The HTTP address from the meta state. When it changes, the HTTP address in use changes too, unless the
-    /// configuration key `peers` gave a different one.
+    /// configuration key `peers` gave a different address.
     pub(super) listed_http: String,
     /// The address that the node itself has advertised, directly or through another member.
     advertised: Option<NodeAddress>,
@@ -108,9 +108,10 @@ impl Peers {
         }
     }
 
-    /// Records whether it was really `node` that responded at its address. A connection to any other server would stay
-    /// open forever, so all connections are closed after each wrong response. After the first right response they are
-    /// closed once more, to drop those that were made in between.
+    /// Records whether it was really `node` that responded at its address. All connections are closed after each
+    /// response from a wrong server, because a connection to that server would otherwise stay open forever. They are
+    /// closed once more after the first response from the right node, to drop the connections that were made in
+    /// between.
     pub(crate) fn note_responder(&self, node: u64, is_right: bool) {
         if let Some(peer) = self.table.write().get_mut(&node) {
             if !is_right || peer.was_mistaken {
@@ -126,9 +127,9 @@ impl Peers {
         if refusal.code() == Code::Unimplemented {
             self.note_responder(node, false);
         }
-        // `UnknownCaller` comes from a node that can't call this one back to verify it, and doesn't say who has
-        // refused. It may well be the right node. So new requests dial again, but the connections that are in use stay
-        // open, unlike above.
+        // `UnknownCaller` comes from a node that can't call this node back to verify it. The error doesn't say who has
+        // refused, so it may well be the right node. So new requests dial again, but the connections that are in use
+        // stay open, unlike in the case above.
         if code_of(refusal) == ErrorCode::UnknownCaller
             && let Some(peer) = self.table.write().get_mut(&node)
         {
@@ -147,7 +148,7 @@ impl Peers {
         self.missed.notified().await;
     }
 
-    /// The other members that aren't found at the address in use.
+    /// Returns the other members that don't respond at the address in use.
     pub fn missing(&self) -> Vec<u64> {
         let table = self.table.read();
         let missing = table
@@ -195,7 +196,7 @@ impl Peers {
         }
     }
 
-    /// Whether this node knows no other.
+    /// Whether this node knows no other node.
     pub(crate) fn is_alone(&self) -> bool {
         self.table.read().keys().all(|id| *id == self.own)
     }

@@ -16,25 +16,27 @@ use tonic::{Request, Response, Status};
 use super::{Peer, Peers, Suspects};
 use crate::level;
 
-/// HTTP/2 windows and frames: larger than the defaults, which cost a third more CPU per byte.
+/// The size of a stream's HTTP/2 window. The windows and frames are larger than the defaults, because the defaults cost
+/// a third more CPU per byte.
 pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 /// See [`STREAM_WINDOW_BYTES`].
 pub const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// See [`STREAM_WINDOW_BYTES`].
 pub const MAX_FRAME_BYTES: u32 = 256 << 10;
-/// Largest message between nodes: a capped log read plus one entry, with room to spare.
+/// The maximum size of a message between nodes. It fits the largest read from the log plus one entry, with room to
+/// spare.
 pub const MAX_MESSAGE_BYTES: usize = 80 << 20;
 
 /// The timeout for a connection and its handshakes. It allows for four round trips through a relay over the slowest
 /// supported links, or for two such round trips and a lost packet.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The interval and the timeout of HTTP/2 pings on connections that are never idle while they are in use. The pings end
-/// calls to a frozen process, and calls through a proxy that has lost its other side.
+/// The interval and the timeout of HTTP/2 pings on connections that are never idle while they are in use. A failed ping
+/// ends calls to a frozen process, and calls through a proxy that has lost its connection to the peer.
 const QUICK_PINGS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
 /// The interval and the timeout of HTTP/2 pings on connections that are often idle. They are longer, because each ping
 /// wakes both nodes, and TCP's keep-alive notices a dead host or link without that.
 const SLOW_PINGS: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(5));
-/// A request waits at least this long before it is given up because its peer is unreachable or no longer leads.
+/// The minimum time that a request waits for its response, even if its peer is unreachable or no longer leads.
 const MIN_WAIT: Duration = Duration::from_secs(3);
 const LIVENESS_TICK: Duration = Duration::from_secs(1);
 
@@ -70,7 +72,7 @@ pub struct RelayRoute {
     pub metadata: MetadataMap,
 }
 
-/// Where a connection leads, and what ends it.
+/// The destination and route of a connection, and the token that closes it.
 #[derive(Debug, Clone)]
 pub struct Dial {
     /// The node.
@@ -113,11 +115,11 @@ pub type Connect = Box<dyn Fn(&Endpoint, Dial) -> Channel + Send + Sync>;
 impl Peers {
     /// Sets how connections to other nodes are made. Only the first call counts, before anything is dialled.
     pub fn connect_by(&self, connect: Connect) {
-        // The node's start sets it once.
+        // The result is ignored, because this is set only once, when the node starts.
         let _ = self.connect.set(connect);
     }
 
-    /// Whether `node` was asked for a connection for `purpose`.
+    /// Whether a connection to `node` for `purpose` has been requested.
     #[cfg(test)]
     pub(crate) fn has_channel(&self, node: u64, purpose: Purpose) -> bool {
         self.table.read()[&node].channels.contains_key(&purpose)
@@ -166,12 +168,12 @@ impl Peers {
         Ok(channel)
     }
 
-    /// A new connection to `node` at `address`, which the table doesn't keep.
+    /// Makes a new connection to `node` at `address`. The peer table doesn't keep this connection.
     pub(crate) fn connect_to(&self, node: u64, address: &str, purpose: Purpose) -> Result<Channel, Status> {
         self.open(Dial::direct(node, address), purpose)
     }
 
-    /// A new connection to `node`, directly or through a `relay`, which the table doesn't keep.
+    /// Makes a new connection to `node`, directly or through a `relay`. The peer table doesn't keep this connection.
     pub(crate) fn connect_anew(
         &self,
         node: u64,
@@ -211,7 +213,8 @@ impl Peers {
             Purpose::Read | Purpose::LowRequest | Purpose::Control | Purpose::Snapshot | Purpose::Probe => {
                 QUICK_PINGS
             }
-            // Raft's messages have short timeouts, and forwarded requests end when their peer is unreachable.
+            // Slow pings are enough here. Raft's messages have short timeouts of their own, and forwarded requests end
+            // when their peer is unreachable.
             Purpose::Log | Purpose::LowLog | Purpose::Forward => SLOW_PINGS,
         };
         let Dial { node, address, .. } = &dial;

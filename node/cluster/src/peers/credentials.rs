@@ -27,7 +27,7 @@ impl Peers {
     /// Sets the cluster id and the origin that every call carries from now on. They never change.
     pub fn set_cluster(&self, id: &str, origin: &str) {
         if let Ok(value) = AsciiMetadataValue::try_from(instance_name(id, origin)) {
-            // A second call carries the same id: the data directory is bound to it.
+            // A second call can be ignored. It has the same id, because the data directory is bound to that id.
             let _ = self.cluster.set((id.to_owned(), value));
         }
     }
@@ -54,7 +54,7 @@ impl Peers {
         }
     }
 
-    /// Waits until a peer that isn't admitted calls, so that it can be probed at once.
+    /// Waits for a call from a peer that isn't admitted, so that the peer can be probed at once.
     pub(crate) async fn unadmitted_call(&self) {
         self.unadmitted_call.notified().await;
     }
@@ -81,11 +81,11 @@ impl Peers {
 
     /// Gives a cluster that is yet to be bootstrapped its id. Only the first call counts.
     pub fn plan_cluster_id(&self, id: &str) {
-        // The node's start sets it once.
+        // The result is ignored, because this is set only once, when the node starts.
         let _ = self.planned_cluster_id.set(id.to_owned());
     }
 
-    /// Whether this node has certificates. It has them exactly if a cluster id is planned, because only certificates
+    /// Whether this node has certificates. This is the same as having a planned cluster id, because only certificates
     /// fix the id in advance.
     pub(crate) fn has_certificates(&self) -> bool {
         self.planned_cluster_id.get().is_some()
@@ -139,7 +139,7 @@ impl Peers {
         self.cluster.get().is_some_and(|(_, own)| *own == cluster)
     }
 
-    /// Sets the cluster's format level. From now on, nodes that don't know its formats are cut off, because they
+    /// Sets the cluster's format level. From now on, nodes that don't support that level are cut off, because they
     /// couldn't read everything.
     pub fn set_level(&self, level: u32) {
         self.level.store(level, Ordering::Relaxed);

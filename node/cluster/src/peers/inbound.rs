@@ -1,4 +1,5 @@
-//! Notices that the members run, but don't reach this node. It then gets no entries, which looks like a missing leader.
+//! Detects that the other members are running but can't connect to this node. The node then gets no entries, which
+//! looks like a missing leader.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 const SUBJECT: &str = "address";
-/// A member probes each node at least every three seconds.
+/// How long this node waits for a call from a member. A member probes each node at least every three seconds.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Whether calls have worked in each direction since this node started.

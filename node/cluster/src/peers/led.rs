@@ -1,5 +1,5 @@
-//! Tracks which groups each node says that it leads, and in which of them it commits nothing. From this, a node knows
-//! whether a group works even if it has no replica of that group.
+//! Tracks which groups each node says that it leads, and in which of those groups it commits nothing. From this, a node
+//! knows whether a group works even if it has no replica of that group.
 
 use std::time::{Duration, Instant};
 

@@ -13,17 +13,18 @@ use quorate_runtime::tick_time;
 use super::Peers;
 use crate::connectivity::{Connectivity, LeaderChoice, LinkStatus, Voters};
 
-/// The padding of probes on a link with traffic, in each direction. It makes a narrow link show as a slow one: it takes
-/// 32 ms at 1 Mbit/s.
+/// The padding that probes carry in each direction on a link with traffic. The padding makes a link with low bandwidth
+/// show as slow: it takes 32 ms at 1 Mbit/s.
 const PADDING: &[u8] = &[0; 4_000];
-/// In a cluster with more nodes than this, the padding shrinks so that its total stays the same.
+/// The largest cluster in which probes carry the full padding. In a larger cluster the padding of each probe shrinks,
+/// so that the total for all peers stays the same.
 const FULLY_PADDED_PEERS: usize = 16;
 
 /// A broken link gets a relay within this time. It covers the wait for the next probe, that probe's timeout, a failed
 /// new connection, and Raft's reconnect.
 const RELAYED_WITHIN: Duration = Duration::from_secs(6);
-/// When all peers fail together, a peer's last response may still come up to this long after a replica's last contact
-/// with a majority. Only later responses show that the peer is still reachable.
+/// The margin for late responses. When all peers fail together, a peer's last response may still arrive up to this long
+/// after a replica's last contact with a majority. Only later responses show that the peer is still reachable.
 const LAST_RESPONSE: Duration = Duration::from_millis(500);
 
 /// Returns the current time on the clock that [`Connectivity`] uses.
@@ -42,7 +43,7 @@ impl Peers {
         self.connectivity().links(now())
     }
 
-    /// Whether the link to `node` is down, relayed, or much slower than that to another peer.
+    /// Whether the link to `node` is down, relayed, or much slower than the link to another peer.
     pub fn is_distant(&self, node: u64) -> bool {
         self.connectivity().is_distant(node)
     }
@@ -57,7 +58,7 @@ impl Peers {
     }
 
     /// Returns the error with which requests give up when the local replica has had no contact with a majority of
-    /// `voters` for `lost`. Returns `None` while a relay is expected to change that.
+    /// `voters` for the duration `lost`. Returns `None` while a relay is expected to restore the contact.
     pub(crate) fn no_quorum(&self, voters: &[u64], lost: Duration) -> Option<ApiError> {
         if self.expects_relay(voters, lost) {
             return None;
@@ -66,9 +67,9 @@ impl Peers {
         Some(ApiError::no_quorum(why))
     }
 
-    /// Whether requests should wait although the local replica has had no contact with a majority for `lost`. If most
-    /// `voters` have responded to this node since, then probably only the link to the leader is broken, and it is about
-    /// to get a relay.
+    /// Whether requests should wait, although the local replica has had no contact with a majority for the duration
+    /// `lost`. They should if most `voters` have responded to this node in that time. Then probably only the link to
+    /// the leader is broken, and that link is about to get a relay.
     pub(super) fn expects_relay(&self, voters: &[u64], lost: Duration) -> bool {
         let since = lost.saturating_sub(LAST_RESPONSE);
         let responds = |node: &&u64| **node == self.own || self.responded_within(**node, since);
@@ -91,8 +92,8 @@ impl Peers {
     }
 
     /// Records the total `weight` of the sources of one `kind` that this node can't read, such as discovery providers.
-    /// If a node's sum over all kinds is greater than another voter's, it gives up its leadership, and with it the work
-    /// that needs those sources.
+    /// A node whose total over all kinds is greater than another voter's gives up its leadership. The work that needs
+    /// those sources then moves to the new leader.
     pub fn note_failing_sources(&self, kind: &'static str, weight: u32) {
         self.connectivity.write().set_failing_sources(kind, weight);
     }

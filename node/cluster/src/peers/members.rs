@@ -11,8 +11,9 @@ use crate::member_list::MemberList;
 use crate::meta::NodeInfo;
 
 impl Peers {
-    /// Applies what the meta state says of other nodes. A changed address drops the old connections. Once there is a
-    /// member list, which may be newer, this only adds nodes.
+    /// Applies what the meta state says of other nodes. If a node's address has changed, its old connections are
+    /// dropped. Once there is a member list, this method only adds nodes, because the list may be newer than the meta
+    /// state.
     pub fn update(&self, nodes: impl IntoIterator<Item = NodeInfo>) {
         let mut table = self.table.write();
         let has_member_list = self.member_list().is_some();
@@ -51,7 +52,7 @@ impl Peers {
         for (id, peer) in table.iter_mut().filter(|(id, _)| **id != self.own) {
             match member_list.nodes.get(id) {
                 Some(info) => peer.update(info.clone()),
-                // `update` has added this node from a meta state that is newer than the list.
+                // Keep this peer. `update` has added it from a meta state that is newer than the list.
                 None if !peer.is_configured() => continue,
                 None => {}
             }
@@ -65,7 +66,7 @@ impl Peers {
         self.member_list.borrow().clone()
     }
 
-    /// The newest member list, now and after each change.
+    /// Returns a receiver that holds the newest member list, and is notified of each change.
     pub fn member_lists(&self) -> watch::Receiver<Option<Arc<MemberList>>> {
         self.member_list.subscribe()
     }

@@ -49,8 +49,8 @@ struct Peer {
     /// The peer's properties. The gRPC address in it is the one in use.
     info: NodeInfo,
     addresses: Addresses,
-    /// False for a configured node that the member list lacks. Such a node gets only `Hello` calls, because it may know
-    /// a newer member list.
+    /// Whether the peer is a member. This is false for a configured node that the member list lacks. Such a node gets
+    /// no calls except `Hello`, which it gets because it may know a newer member list.
     is_member: bool,
     /// Whether the peer has responded to the last `Hello`, as a node of this cluster instance.
     is_found: bool,
@@ -170,9 +170,10 @@ pub struct Peers {
     unfit: AtomicBool,
     /// The nodes that have reported a shortage.
     shortages: RwLock<BTreeMap<u64, Shortage>>,
-    /// The nodes of releases that neither report shortages nor heed them.
+    /// The nodes whose release neither reports shortages nor respects the shortages of other nodes.
     without_shortages: RwLock<BTreeSet<u64>>,
-    /// The groups whose leaders have reported that they commit nothing, each with that node and the time of the report.
+    /// The groups whose leaders have reported that they commit nothing, each with the leader's node and the time of the
+    /// report.
     stalls: RwLock<BTreeMap<GroupId, (u64, Instant)>>,
     level: AtomicU32,
     /// The highest format level that all nodes support, as the bootstrapping node has found it.
@@ -267,12 +268,12 @@ impl Peers {
             .is_some_and(|peer| peer.has_authority)
     }
 
-    /// Makes this node report to its peers from now on that it is stopping.
+    /// Marks this node as stopping. Its probes report that to its peers from now on.
     pub fn leave(&self) {
         self.leaving.store(true, Ordering::Relaxed);
     }
 
-    /// Sets whether this node may take writes, and so lead. Its probes report that to its peers.
+    /// Sets whether this node may accept writes, and therefore may lead. Its probes report this to its peers.
     pub fn set_fit(&self, fit: bool) {
         self.unfit.store(!fit, Ordering::Relaxed);
     }
@@ -294,7 +295,7 @@ impl Peers {
         }
     }
 
-    /// Whether `node` can be given leadership: it responds, and wants it.
+    /// Whether `node` can be given leadership, which requires that it responds and wants to lead.
     pub fn may_lead(&self, node: u64) -> bool {
         if node == self.own {
             !self.leaving()
@@ -349,7 +350,7 @@ impl Peers {
         if let Ok(common) = self.common_level() {
             return Some(common);
         }
-        // A node may have been rolled back since the bootstrap.
+        // The known releases are checked too, because a node may have been rolled back since the bootstrap.
         Some(
             self.lowest_level(&self.others())
                 .min(*self.bootstrap_level.get()?),
@@ -385,7 +386,8 @@ impl Peers {
         self.reachable(node) && self.table.read().get(&node).is_some_and(|peer| peer.is_empty)
     }
 
-    /// Whether `node` has responded before, but not lately. A request to a frozen process would wait for seconds.
+    /// Whether `node` has responded before, but not lately. Such a node may be frozen, and a request to it would then
+    /// wait for seconds.
     pub fn is_unresponsive(&self, node: u64) -> bool {
         self.responded_within(node, Duration::MAX) && !self.reachable(node)
     }

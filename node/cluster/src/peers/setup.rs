@@ -1,5 +1,5 @@
 //! Compares the settings and files that must be equal on all nodes, and that the cluster doesn't replicate. A node that
-//! lacks one runs, but its share of scraping, Kafka or notifications stops.
+//! lacks such a setting or file still runs, but its share of scraping, Kafka or notifications stops.
 
 use std::collections::BTreeMap;
 

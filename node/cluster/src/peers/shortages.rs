@@ -28,7 +28,7 @@ impl Peers {
         }
     }
 
-    /// Whether `node` responds and runs a release that would propose data whatever shortages the other nodes have.
+    /// Whether `node` responds, and runs a release that would propose data regardless of the other nodes' shortages.
     pub(crate) fn ignores_shortages(&self, node: u64) -> bool {
         let is_earlier = self.without_shortages.read().contains(&node);
         is_earlier && self.reachable(node)

@@ -252,7 +252,8 @@ fn requests_wait_for_a_relay_only_while_a_majority_responds() {
     peers.answered(2);
     assert!(expects(&[1, 2, 3], 5_000));
     assert!(!expects(&[1, 3, 4], 5_000) && !expects(&[1, 2, 3, 4, 5], 5_000));
-    // The response is no newer than the loss of the quorum, or no relay has come.
+    // Requests don't wait if the response is no newer than the loss of the quorum, or if the time for getting a relay
+    // has passed.
     assert!(!expects(&[1, 2, 3], 500) && !expects(&[1, 2, 3], 6_000));
     peers.set_uses_relays(false);
     assert!(!expects(&[1, 2, 3], 5_000));

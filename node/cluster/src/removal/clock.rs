@@ -1,4 +1,4 @@
-//! Decides by which time data may be removed (CLK-2).
+//! Computes the removal time, which decides what data may be removed (CLK-2).
 
 use quorate_fault::mutant;
 use serde::{Deserialize, Serialize};
@@ -11,11 +11,12 @@ const CANDIDATE_INTERVAL_MS: i64 = HOUR_MS;
 /// After a restart, it is normal for the removal time to be up to this far behind the wall clock. That is not reported.
 const MAX_NORMAL_DELAY_MS: i64 = HOUR_MS;
 
-/// The time by which data expires. It advances with elapsed time, and is never later than the wall clock.
+/// The clock by which data expires. Its time, the removal time, advances with elapsed time, and is never later than the
+/// wall clock.
 ///
-/// A wall clock that is wrong looks like one after a long downtime. So the removal time follows a jump forward only
-/// after the wall clock has kept that jump for [`REMOVAL_HOLD_MS`] of elapsed time, over any number of restarts. All
-/// times are Unix milliseconds.
+/// A wall clock that has wrongly jumped ahead can't be distinguished from a correct clock after a long downtime. So the
+/// removal time follows a jump forward only after the jump has lasted for [`REMOVAL_HOLD_MS`] of elapsed time, summed
+/// over any number of restarts. All times are Unix milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemovalClock {
     wall_ms: i64,
@@ -23,8 +24,8 @@ pub struct RemovalClock {
     /// The readings that may become the removal time once they are old enough, the oldest first.
     candidates: Vec<Candidate>,
     steady_ms: i64,
-    /// For how long the wall clock has been behind `steady_ms`, which is the time that it would show if it had never
-    /// been set back.
+    /// For how long the wall clock has been behind `steady_ms`. `steady_ms` is the time that the wall clock would show
+    /// if it had never been set back.
     behind_for_ms: i64,
 }
 
@@ -47,8 +48,8 @@ impl RemovalClock {
         }
     }
 
-    /// Advances the clock to a new reading of the wall clock. At least `elapsed_ms` have passed since the last one, by
-    /// a monotonic clock. Downtime doesn't count.
+    /// Advances the clock to a new reading of the wall clock. At least `elapsed_ms` have passed on a monotonic clock
+    /// since the last reading. Downtime doesn't count as elapsed time.
     pub fn advance(&mut self, wall_ms: i64, elapsed_ms: i64) {
         let advanced = |time_ms: i64| time_ms.saturating_add(elapsed_ms).min(wall_ms);
         self.wall_ms = wall_ms;
@@ -181,7 +182,8 @@ mod tests {
             cluster.run(0, 5);
             cluster.true_ms += MINUTE_MS;
         }
-        // The delay is at most the downtime during the last 25 hours of running, however long this continues.
+        // However long this continues, the delay never exceeds the downtime that fell within the last 25 hours of
+        // running time.
         for _ in 0..2_000 {
             assert!(cluster.clock.delay_ms() <= 25 * 12 * MINUTE_MS);
             cluster.run(0, 5);

@@ -12,13 +12,14 @@ use crate::meta::{DocumentBody, DocumentChange, DocumentKind, Documents};
 const MAGIC: &[u8; 4] = b"QCLK";
 const VERSION: u8 = 1;
 const NAME: &str = "removal";
-/// How often the clock is stored. A restart loses the time that has elapsed since the last save. For a day, removal is
-/// then delayed by that amount.
+/// How often the clock is stored. A restart loses the time that has elapsed since the last save, which delays removal
+/// by that amount for one day.
 const SAVE_INTERVAL: Duration = Duration::from_secs(600);
 /// How often the clock is stored while removal is held back. The interval is short, so that elapsed time adds up even
 /// if the cluster only runs briefly between restarts.
 const HOLDING_SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// The most elapsed time that counts between two saves, because the monotonic clock of a virtual machine can jump too.
+/// The maximum elapsed time that is counted between two saves. The limit is needed because the monotonic clock of a
+/// virtual machine can jump too.
 const MAX_ELAPSED: Duration = SAVE_INTERVAL.saturating_mul(2);
 
 /// The stored clock, as a node knows it.
@@ -26,8 +27,8 @@ const MAX_ELAPSED: Duration = SAVE_INTERVAL.saturating_mul(2);
 pub(crate) struct StoredClock {
     clock: RemovalClock,
     revision: u64,
-    /// When this node first saw the revision. The revision was computed before that, so at least the time since then
-    /// has elapsed.
+    /// When this node first saw this revision of the document. The clock in it was computed earlier, so the time since
+    /// `seen_at` is a lower bound on the elapsed time.
     seen_at: OnceLock<Instant>,
 }
 
@@ -67,8 +68,8 @@ impl StoredClock {
         self.clock.wall_ms().saturating_sub(wall_ms) > MAX_CLOCK_LAG_MS
     }
 
-    /// Whether `current` has to be stored. If the wall clock was set back, that is stored at once. Otherwise a later
-    /// jump ahead would count as a continuation of the jump that was just corrected.
+    /// Whether `current` has to be stored. A step back of the wall clock is stored at once. Otherwise a later jump
+    /// ahead would count as a continuation of the jump that was just corrected.
     pub(crate) fn is_outdated_by(&self, current: &RemovalClock) -> bool {
         let interval = if current.is_holding() {
             HOLDING_SAVE_INTERVAL

@@ -1,8 +1,8 @@
 //! The free space of the disk that holds the data directory.
 //!
-//! New data is refused at the *reserve*. Below it, only work that frees space continues, down to the *floor*. The floor
-//! is left for the journal and for flushes, because a failed write of either ends the process. For the same reason, a
-//! flush claims its space first.
+//! New data is refused when the free space drops to the *reserve*. Below the reserve, only work that frees space
+//! continues, until the free space drops to the *floor*. The floor is left for the journal and for flushes, because a
+//! failed write of either ends the process. For the same reason, a flush claims its space first.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -24,7 +24,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval while a compaction writes into the reserve.
 const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_millis(2);
-/// More bytes than a node writes within [`AMPLE_CHECK_INTERVAL`].
+/// The free space beyond the reserve from which checks may be rarer. A node writes less than this within
+/// [`AMPLE_CHECK_INTERVAL`].
 const AMPLE_BYTES: u64 = 2 << 30;
 /// The floor is the reserve divided by this, and at most [`MAX_FLOOR_BYTES`].
 const RESERVE_PER_FLOOR_BYTE: u64 = 4;
@@ -131,7 +132,7 @@ impl DiskSpace {
         Some(reading.free_bytes.saturating_sub(reading.reserve_bytes))
     }
 
-    /// The size at which the log of a group is flushed, whatever `flush.log_bytes` allows.
+    /// Returns the log size at which a group is flushed, even if `flush.log_bytes` allows a larger log.
     pub fn max_log_bytes(&self) -> u64 {
         let of_headroom = |bytes: u64| MIN_LOG_BYTES.max(bytes / HEADROOM_PER_LOG_BYTE);
         self.headroom_bytes().map_or(u64::MAX, of_headroom)
@@ -170,14 +171,15 @@ impl DiskSpace {
         self.is_below_reserve() && self.above_floor_bytes() == Some(0)
     }
 
-    /// Returns the free space at which a compaction that begins now has to stop. A compaction may always use half of
-    /// what is free, because it may be the only way to get more.
+    /// Returns the amount of free space at which a compaction that begins now has to stop. A compaction may always use
+    /// half of the free space, because compacting may be the only way to free more.
     pub fn compaction_floor_bytes(&self) -> u64 {
         let floor_of = |reading: Reading| reading.floor_bytes().min(reading.free_bytes / 2);
         JOURNAL_BYTES.max(self.reading().map_or(0, floor_of))
     }
 
-    /// Whether fewer than `bytes` are known to be free and unclaimed. Always `false` while the reserve is free.
+    /// Whether fewer than `bytes` are known to be free and unclaimed. Always returns `false` while the free space is
+    /// above the reserve.
     pub fn has_less_than(&self, bytes: u64) -> bool {
         self.is_below_reserve()
             && self

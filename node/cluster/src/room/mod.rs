@@ -1,10 +1,11 @@
-//! Whether there is room for more data, on disk and in memory. Refusals, readiness and health all ask here (FUL-4).
+//! Decides whether there is *room* for more data, on disk and in memory. Refusals, readiness and the health check all
+//! rely on this module (FUL-4).
 //!
-//! A group takes data while a majority of its voters has room. A node without any room stops storing the entries of the
-//! groups that work without it, as if it were down. If a group needs that node for a majority, the group's leader
-//! accepts no new data. The node then stores the entries that still come: deletions, limits and the time by which data
-//! expires (FUL-1, FUL-2). The node also catches up with a group whose other replicas have shrunk, because that frees
-//! its space too.
+//! A group accepts data while a majority of its voters has room. A node without any room stops storing the entries of
+//! the groups that work without it, as if it were down. If a group needs that node for a majority, the group's leader
+//! accepts no new data. The node then stores the remaining kinds of entries: deletions, limits and the time by which
+//! data expires (FUL-1, FUL-2). The node also catches up with a group whose other replicas have shrunk, because
+//! catching up frees its own space too.
 
 mod disk;
 mod shortage;
@@ -31,8 +32,9 @@ use crate::meta::{MoveStep, is_record_group};
 use crate::peers::Peers;
 use crate::view::CurrentView;
 
-/// A node that has run out of disk or memory (see `Room::is_exhausted`) still stores this many bytes of commands. That
-/// covers the entries that were in flight, and the time that the nodes need to tell each other of their shortages.
+/// The bytes of commands that a node still stores after it has run out of disk or memory (see `Room::is_exhausted`).
+/// This allowance covers the entries that were in flight, and those that arrive until the other nodes learn of the
+/// shortage.
 const GRACE_BYTES: u64 = 4 << 20;
 
 /// What [`Room`] needs to know of its node, once that has started.
@@ -54,7 +56,7 @@ pub struct Room {
     context: OnceLock<RoomContext>,
     /// How much of [`GRACE_BYTES`] is spent.
     grace_spent_bytes: AtomicU64,
-    /// The groups whose leader holds much less than this node's replica.
+    /// The groups in which the leader's replica is much smaller than this node's replica.
     shrunk_groups: Mutex<BTreeSet<GroupId>>,
 }
 
@@ -85,8 +87,8 @@ impl Room {
         memory.is_tight().then_some(Shortage::MemoryForRecords)
     }
 
-    /// Whether this node is so short of disk or memory that it can't even follow groups whose other nodes have room. It
-    /// then leads only groups that no other node can lead.
+    /// Whether this node is so short of disk or memory that it can't even store the entries of groups whose other nodes
+    /// have room. Such a node leads only groups that no other node can lead.
     pub fn is_exhausted(&self) -> bool {
         self.disk.is_below_reserve() || self.memory().is_some_and(MemoryBudget::is_exhausted)
     }
@@ -129,15 +131,16 @@ impl Room {
             return Err(refusal);
         }
         if self.is_exhausted() {
-            // The other voters have room, and one of them is about to lead. `NoLeader` makes the request wait for that.
+            // The other voters have room, and one of them is about to take over. `NoLeader` makes the request wait for
+            // the new leader.
             let refused = self.refuse_here(group);
             return refused.map_err(|refusal| ApiError::new(ErrorCode::NoLeader, refusal.message));
         }
         Ok(())
     }
 
-    /// Fails if this node must not even propose a node's own metrics, because its disk is at the floor. Those metrics
-    /// are accepted in any other shortage, so that the alerts about it can fire.
+    /// Fails if this node's disk is at the floor, so that it must not even propose the metrics that nodes store about
+    /// themselves. Those metrics are accepted in any other shortage, so that the alerts about the shortage can fire.
     pub fn admit_own_metrics(&self, group: GroupId) -> Result<(), ApiError> {
         if self.disk.is_at_floor() {
             return self.refuse_here(group);
@@ -173,7 +176,8 @@ impl Room {
     }
 
     /// Whether this node may catch up with `group` to free disk space. The entries that precede the removal may not fit
-    /// on the disk, so it stops while half of the reserve is still free for a snapshot.
+    /// on the disk. So the node stops catching up when only half of the reserve is left, which keeps space for a
+    /// snapshot.
     fn may_fetch_removal(&self, group: GroupId) -> bool {
         let has_memory = !self.memory().is_some_and(MemoryBudget::is_exhausted);
         has_memory && self.disk.has_half_of_reserve() && self.shrunk_groups.lock().contains(&group)
@@ -203,11 +207,11 @@ impl Room {
             .is_ok()
     }
 
-    /// The disk space that a snapshot of `group` may take, if it replaces a replica of `replaced_bytes`. `None` while the free
-    /// space is unknown.
+    /// Returns the disk space that a snapshot of `group` may take, if it replaces a replica of `replaced_bytes`.
+    /// Returns `None` while the free space is unknown.
     ///
-    /// A snapshot may use the reserve if the group needs this node, or if it is at most half as large as the replica. So a
-    /// node that has missed a deletion gets its space back too.
+    /// A snapshot may use the reserve if the group needs this node, or if the snapshot is at most half as large as the
+    /// replica. The second case lets a node that has missed a deletion get its space back.
     pub fn snapshot_bytes(&self, group: GroupId, replaced_bytes: u64) -> Option<u64> {
         let above_floor_bytes = self.disk.above_floor_bytes()?;
         if self.is_needed(group) {
@@ -231,7 +235,8 @@ impl Room {
         };
         let peers = &context.peers;
         let own = context.peers.own();
-        // A leader of an earlier release would keep proposing data.
+        // Check for voters of an earlier release, because as leaders they would keep proposing data despite the
+        // shortage.
         let may_get_data = info.serving().any(|voter| peers.ignores_shortages(voter.node));
         let votes = info.serving().any(|voter| voter.node == own);
         let is_short = self
@@ -252,8 +257,8 @@ impl Room {
         self.own_shortage().is_some() || context.peers.has_shortages()
     }
 
-    /// Returns the voters that keep `group` from having a majority with room. Returns `None` if the group has such a
-    /// majority, or if no voter has a shortage.
+    /// Returns the voters that keep `group` from having a majority of voters with room. Returns `None` if the group has
+    /// such a majority, or if no voter has a shortage.
     fn shortfall(&self, group: GroupId) -> Option<Shortfall> {
         let context = self.context.get()?;
         if !self.is_any_node_short(context) || self.ignores_shortages(group) {

@@ -82,7 +82,7 @@ pub fn shortage_to_proto(shortage: Option<Shortage>) -> i32 {
     value.into()
 }
 
-/// The reverse of [`shortage_to_proto`]. A node that doesn't say counts as having room.
+/// The inverse of [`shortage_to_proto`]. A node that doesn't set the field counts as having room.
 pub fn shortage_from_proto(value: internal::Shortage) -> Option<Shortage> {
     match value {
         internal::Shortage::Unspecified | internal::Shortage::None => None,

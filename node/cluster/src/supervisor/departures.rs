@@ -3,11 +3,11 @@
 //! The meta state says which replicas a group should have, and the group follows later. Until the group has committed a
 //! membership without a replica, it may need that replica's vote, or an entry that only that replica has. So a replica
 //! that the meta state no longer names keeps running, even after a restart. This node asks the leader from time to time
-//! whether the replica [has left](quorate_raft_log::RaftLog::has_left). Erasing it late costs disk space, but erasing
-//! it early can cost the group its leader.
+//! whether the replica [has left](quorate_raft_log::RaftLog::has_left). Erasing the replica late costs disk space, but
+//! erasing it early can cost the group its leader.
 //!
-//! Then the replica is closed, its last readers end, and its rows and its log are deleted, in this order. After a crash
-//! at any step, the next start finds what is left on the disk, and continues.
+//! After the replica has left, it is closed, its last readers end, and its rows and its log are deleted, in this order.
+//! After a crash at any step, the next start finds what is left on the disk, and continues.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,7 +24,7 @@ use crate::meta::META_GROUP;
 use crate::meta_replica::{MetaReplica, flush_meta};
 use crate::view::View;
 
-/// How long a group's members have to say whether a replica has left.
+/// The timeout for asking a group's members whether a replica has left.
 const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What to do with a replica that is on this node.
@@ -41,10 +41,10 @@ enum Action {
     },
 }
 
-/// The placement, and what else decides which replicas this node keeps.
+/// The placement and the other facts that decide which replicas this node keeps.
 struct KeptReplicas<'a> {
     view: &'a View,
-    /// Replica ids from this one on were allotted after this meta state.
+    /// The first replica id that this meta state doesn't know. Ids from here on were allotted later.
     next_replica: ReplicaId,
     /// This node's replica of the meta group. It is the first replica that a node gets, so any replica with a lower id
     /// dates from before this node came back empty.
@@ -157,8 +157,8 @@ impl Departures {
         Ok(())
     }
 
-    /// Closes the replicas that have left their groups, and opens those that are still leaving and have to take part
-    /// until then.
+    /// Closes the replicas that have left their groups. Opens the replicas that are still leaving, if they have to take
+    /// part in their groups until they have left.
     async fn close_left(&mut self, wanted: &KeptReplicas<'_>) {
         let leaving = self.replicas.iter().filter_map(|(replica, stage)| {
             let (is_open, has_log) = match stage {
@@ -184,8 +184,8 @@ impl Departures {
             } else if opens {
                 match self.host.open(replica, None).await {
                     Ok(_) => self.opened(replica),
-                    // A crash may have left the replica's log without its rows. In that case it had already left its
-                    // group, whose leader will say so.
+                    // A warning is enough. A crash during an erasure may have left the replica's log without its rows.
+                    // In that case the replica had already left its group, and the group's leader will confirm that.
                     Err(error) => {
                         tracing::warn!(%replica, %error, "a replica that leaves this node can't be opened")
                     }
@@ -238,10 +238,10 @@ impl Departures {
         let Some((replica, stage)) = replicas.find(|(_, stage)| is_unused(stage)) else {
             return;
         };
-        // The meta state is flushed first, because a restart follows the stored one. If that still named the replica,
-        // the replica would be opened again, empty, and could vote twice.
+        // The meta state is flushed first, because the node starts from the stored meta state after a restart. If that
+        // state still named the replica, the replica would be opened again, empty, and could vote twice.
         flush_meta(&self.meta).await;
-        // The last reference to its state must be dropped before its rows are deleted.
+        // The last reference to the replica's state must be dropped before its rows are deleted.
         *stage = Stage::Closed(None);
         let host = self.host.clone();
         let replica = *replica;

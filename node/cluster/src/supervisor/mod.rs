@@ -126,7 +126,7 @@ impl Supervisor {
             own.map(move |(ReplicaInfo { replica, .. }, _)| LogKey { group, replica })
         });
         let missing: Vec<LogKey> = held
-            // The meta replica was opened first: it has provided the view.
+            // The meta replica is skipped, because it is already open: the view comes from it.
             .filter(|key| key.group != META_GROUP && context.host.replicas.kind(key.group).is_some())
             .filter(|replica| !self.departures.is_open(*replica))
             .collect();
@@ -143,7 +143,8 @@ impl Supervisor {
         }
         let mut all_open = true;
         let mut failures = Vec::new();
-        // Each replica applies its log again, which takes one core.
+        // Open as many replicas at once as there are cores, because each replica uses one core while it replays its
+        // log.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let opening = stream::iter(missing).map(|replica| async move {
             let bootstrap = context.bootstrap_of(view, replica);
@@ -186,9 +187,9 @@ impl SupervisorContext {
 }
 
 /// Whether `cluster` is at least as new as this node's current replica ids. A node that came back empty replays the
-/// meta log from its start, through states in which it still holds the replicas whose logs it lost. If those were
-/// opened again, they would have forgotten their votes and entries. Checking the meta replica is enough, because a node
-/// gets a new one whenever it gets new ids.
+/// meta log from its start, and so passes through states in which it still holds the replicas whose logs it lost. If
+/// those replicas were opened again, they would have forgotten their votes and entries. Checking the meta replica is
+/// enough, because a node gets a new meta replica whenever it gets new ids.
 fn is_current(cluster: &Cluster, own: u64, meta_replica: ReplicaId) -> bool {
     let held = cluster.groups.get(&META_GROUP).and_then(|meta| meta.held_by(own));
     held.is_some_and(|(replica, _)| replica == meta_replica)

@@ -16,10 +16,10 @@ use crate::identity::REJOIN;
 
 const HEAD_MAGIC: &[u8; 4] = b"QWHD";
 const VERSION: u8 = 1;
-/// The byte after the replica id in a key, which tells the head from a row.
+/// The byte after the replica id in a key, which distinguishes the head from a row.
 const HEAD: u8 = 0;
 const ROW: u8 = 1;
-/// The most that a row takes in a write batch besides its key and value.
+/// The maximum overhead of a row in a write batch, in addition to its key and value.
 const ROW_BYTES: usize = 32;
 
 /// The position in the log that the stored rows belong to.
@@ -96,7 +96,7 @@ impl Disk {
         Ok(head.map(|head| (head, rows)))
     }
 
-    /// Writes the rows that differ from the stored ones, `before`, and the head, all in one batch.
+    /// Writes the head, and the rows that differ from the stored rows in `before`, all in one batch.
     pub(super) fn store(&self, head: &Head, rows: &Rows, before: &Rows) -> io::Result<()> {
         let family = meta_family(&self.db)?;
         // A value that has not changed is the same allocation, so its bytes needn't be read.
@@ -132,7 +132,8 @@ impl Disk {
         self.write_synced(batch)
     }
 
-    /// Writes a batch and syncs it. Every write is synced, or a start could not tell a power cut from damage.
+    /// Writes a batch and syncs it. Every write is synced, because the next start couldn't otherwise distinguish a
+    /// power cut from damage.
     fn write_synced(&self, batch: WriteBatch) -> io::Result<()> {
         let mut sync = WriteOptions::default();
         sync.set_sync(true);

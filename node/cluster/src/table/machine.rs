@@ -150,7 +150,7 @@ impl Core {
         Ok(())
     }
 
-    /// Replaces the state in memory by one that is on the disk.
+    /// Replaces the state in memory by a state that is already stored on disk.
     fn restore(&self, head: Head, rows: Rows) {
         let mut inner = self.inner.lock();
         inner.position = Some(LogPosition::new(head.term, head.index));
@@ -260,7 +260,8 @@ fn encode_reply(number: u64, is_refused: bool) -> Bytes {
     Bytes::copy_from_slice(&(number | flag).to_le_bytes())
 }
 
-/// Reads the reply to a [`Change`]: the number of the state after it, as `Err` if the change was refused.
+/// Decodes the reply to a [`Change`]. Returns the number of the state after the entry, in `Ok` if the change was
+/// applied and in `Err` if it was refused.
 pub fn decode_reply(reply: &[u8]) -> Result<u64, u64> {
     let bytes = <[u8; 8]>::try_from(reply).unwrap_or([0xff; 8]);
     match u64::from_le_bytes(bytes) {

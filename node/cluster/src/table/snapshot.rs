@@ -1,4 +1,4 @@
-//! Snapshots of the table. The first piece has the number of the state, all others are lists of rows.
+//! Snapshots of the table. The first piece holds the number of the state, and all other pieces are lists of rows.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,7 +11,8 @@ use super::change::{Change, Row, Rows};
 
 /// A piece is sent once it reaches this size.
 pub(super) const PIECE_BYTES: usize = 1 << 20;
-/// A longer value is continued under the same key in the next piece. Below format level 6 no value is that long.
+/// The maximum bytes of one value in a piece. A longer value is continued under the same key in the next piece. Below
+/// format level 6, no value exceeds this size.
 pub(super) const MAX_VALUE_BYTES: usize = 4 << 20;
 
 pub(super) struct Pieces {

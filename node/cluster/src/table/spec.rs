@@ -11,8 +11,8 @@ pub struct TableSpec {
     pub name: &'static str,
     /// The id of the table's group.
     pub group: GroupId,
-    /// The prefix of the table's keys in the column family of the meta group. It must not be the beginning of another
-    /// prefix there, so it ends with a slash.
+    /// The prefix of the table's keys in the column family of the meta group. It ends with a slash, because it must not
+    /// be the beginning of another prefix in that column family.
     pub prefix: &'static [u8],
     /// The [format level](crate::level) from which a cluster has the group.
     pub level: u32,

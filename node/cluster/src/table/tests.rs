@@ -151,7 +151,7 @@ fn a_staged_change_is_read_for_ever() {
         rows: vec![Row::new("k", Some("v".into()))],
         ..Change::default()
     };
-    // The length of the change, and an LZ4 block that has only literals.
+    // The bytes are the length of the change, followed by an LZ4 block that has only literals.
     let packed = [&[16, 0, 0, 0, 0xf0, 1][..], &whole.encode().unwrap()].concat();
     let parts = (0..).zip(packed.chunks(11)).map(|(number, part)| {
         Row::new(

@@ -1,4 +1,5 @@
-//! Somebody acknowledges alerts at random while leaders fail, often in the steps right after that (ALR-7, ALR-8).
+//! Tests in which a client acknowledges alerts at random while leaders fail. A leader often fails in the first steps
+//! after an acknowledgement (ALR-7, ALR-8).
 
 use std::time::Duration;
 
@@ -26,9 +27,11 @@ receivers:
 - {name: third, webhook_configs: [{url: 'http://third.test'}]}
 ";
 const STEPS: [(&str, i64); 2] = [("second", 10_000), ("third", 25_000)];
-/// Kills can delay the first notification and the step by two seconds each.
+/// The longest delay of an escalation. Killing a leader can delay the first notification by two seconds, and the
+/// escalation step by another two.
 const MAX_DELAY_MS: i64 = 4_000;
-/// A request within this time of an outage belongs to that outage, because the outages of an instance are far apart.
+/// The margin before and after an outage within which a request is attributed to that outage. This is unambiguous,
+/// because the outages of an instance are far apart.
 const MARGIN_MS: i64 = 60_000;
 
 /// A request that may have acknowledged an alert.
@@ -39,13 +42,13 @@ struct Attempt {
     confirmed_at_ms: Option<i64>,
 }
 
-/// How the alerts of a world come about, and what goes wrong.
+/// One variant of the test: how the simulation's alerts are produced, and which faults occur.
 #[derive(Debug, Clone, Copy)]
 struct Variant {
     trouble: Trouble,
-    /// All alerts share one group.
+    /// Whether all alerts share one group.
     is_grouped: bool,
-    /// A client posts the alerts, and they time out in long elections.
+    /// Whether a client posts the alerts. Posted alerts time out during long elections.
     is_posted: bool,
 }
 
@@ -93,7 +96,7 @@ fn posted(pairs: &[(&str, &str)], starts_at_ms: i64, ends_at_ms: i64) -> Alert {
     }
 }
 
-/// Posts the alerts that the rule would have, as Prometheus does.
+/// Posts the alerts that the rule would produce, in the way that Prometheus posts alerts to an Alertmanager.
 async fn post_outages(world: &World) {
     loop {
         sleep(Duration::from_secs(2)).await;
@@ -107,7 +110,7 @@ async fn post_outages(world: &World) {
             ))
         });
         let post = world.message_to_any_node(RulerRequest::PutAlerts(alerts.collect()));
-        // The next post makes up for one that fails.
+        // An error is ignored, because the next post sends the alerts again.
         let _ = timeout(Duration::from_secs(2), post).await;
     }
 }
@@ -149,7 +152,8 @@ async fn acknowledge_at_random(world: &World, seed: u64, all: &mut Vec<Attempt>)
             world.fail_within(dice.random_range(1..6));
         }
         let at_ms = world.now_ms();
-        // A request that is cut short by the end of the run may have had its effect.
+        // The attempt is recorded before it is sent, because a request that is cut short by the end of the run may
+        // still have taken effect.
         all.push(Attempt {
             instance,
             at_ms,
@@ -217,7 +221,7 @@ fn alerts_are_escalated_until_they_are_acknowledged_whatever_leaders_do() {
     assert!(escalated > 0 && spared > 0);
 }
 
-/// Waits until the receiver has got something.
+/// Waits until `receiver` has received a notification.
 async fn until_notified(world: &World, receiver: &str) {
     let is_notified = || world.deliveries().iter().any(|sent| sent.receiver == receiver);
     let notified = async {
@@ -244,7 +248,7 @@ fn an_acknowledgement_is_confirmed_only_when_the_previous_leader_is_done_with_it
     World::with(1, setting, async |world| {
         world.set_up("default", CONFIG, RULES).await;
         until_notified(world, "phone").await;
-        // The first step has begun two seconds before this ends.
+        // This sleep ends two seconds after the first escalation step has begun.
         sleep(Duration::from_secs(8)).await;
         world.transfer_lead();
         let is_escalated = || world.deliveries().iter().any(|sent| sent.receiver == "second");
@@ -325,7 +329,8 @@ fn a_request_spares_watchdogs_and_others_acknowledgements_and_keeps_the_limit() 
     });
 }
 
-/// Checks what the receiver of one step got about one outage.
+/// Checks the notifications that the receiver of one escalation step got about one outage. Returns the name of a rule
+/// that they break, if any.
 fn broken_rule(
     asked: &[&Attempt],
     firing: &[&Delivery],

@@ -1,4 +1,5 @@
-//! The fragments of a notification configuration: their limits, and their receivers while leaders fail.
+//! Tests of the fragments of a notification configuration: their limits, and the notifications to their receivers while
+//! leaders fail.
 
 use std::collections::BTreeMap;
 

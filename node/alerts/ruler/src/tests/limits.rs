@@ -25,7 +25,7 @@ async fn rules(world: &World, tenant: &str) -> Vec<LoadedRule> {
     groups.into_iter().flat_map(|group| group.rules).collect()
 }
 
-/// How many alerts were notified of as firing, and how many as resolved.
+/// Returns how many alerts were reported as firing in notifications, and how many as resolved.
 fn notified(world: &World) -> (usize, usize) {
     let alerts: Vec<_> = world
         .deliveries()

@@ -1,4 +1,5 @@
-//! Rule groups in LogQL: their failover, slots and lines, and how changes treat the two languages.
+//! Tests of rule groups in LogQL: failover, evaluation slots, the log lines of alerts, and changes to a tenant that has
+//! groups in both LogQL and PromQL.
 
 use std::time::Duration;
 
@@ -15,7 +16,8 @@ use crate::rows::Formats;
 const INTERVAL: Duration = Duration::from_secs(15);
 const WITH_LINES: &str = "annotations: {lines: '{{ range lines }}{{ .Text }}{{ end }}'}";
 
-/// A group whose alert counts the lines with this word. `keys` are further keys of the rule.
+/// Returns the YAML of a rule group whose alert counts the lines that contain `word`. `keys` are further YAML keys of
+/// the rule.
 fn rules(name: &str, word: &str, keys: &str) -> String {
     let expr = format!(r#"sum by (instance) (count_over_time({{job="a"}} |= "{word}" [1m]))"#);
     format!("{{name: {name}, rules: [{{alert: Down, expr: '{expr}', {keys}}}]}}")

@@ -1,6 +1,6 @@
-//! Alerts and notifications while leaders are killed, paused and cut off at every step, in virtual time. Rules, state
-//! and sending are those of a node; the log, the network, the stored series and the receiver are simulated
-//! (ALR-1, ALR-2, ALR-3).
+//! Tests of alerts and notifications while leaders are killed, paused and cut off at every step, in virtual time. Rule
+//! evaluation, alert state and sending use a node's real code. The log, the network, the stored series and the receiver
+//! are simulated (ALR-1, ALR-2, ALR-3).
 
 mod clock;
 mod dashboards;
@@ -27,12 +27,12 @@ use world::{Delivery, Setting, Storage, Trouble, World};
 use crate::group::LEASE;
 use crate::rows::Formats;
 
-/// How long a notification may be on its way.
+/// The longest time that an attempt to deliver a notification may take.
 const LONGEST_ATTEMPT_MS: i64 = 10_000;
-/// The number of leader failures, unless `QUORATE_TEST_ROUNDS` sets another.
+/// The default number of leader failures. `QUORATE_TEST_ROUNDS` overrides it.
 const FAILURES: u64 = 150;
 
-/// A rule group from its YAML.
+/// Parses a rule group from its YAML.
 pub(crate) fn group(text: &str) -> RuleGroup {
     let reading = Reading {
         features: quorate_promql::Features::ALL,
@@ -42,7 +42,7 @@ pub(crate) fn group(text: &str) -> RuleGroup {
     read_rule_group(text, reading).unwrap()
 }
 
-/// How many worlds a test runs, with 50 failures each.
+/// Returns how many simulations (worlds) a test runs. Each has 50 leader failures.
 fn rounds() -> u64 {
     number_from_env("QUORATE_TEST_ROUNDS", FAILURES).div_ceil(50)
 }
@@ -81,7 +81,8 @@ fn everybody_is_notified_once_whatever_leaders_do() {
     }
 }
 
-/// A threshold is crossed at most one interval before the tick that sees it.
+/// The delay is measured from the tick that sees the outage. The threshold itself is crossed at most one interval
+/// before that tick.
 #[test]
 fn the_message_follows_its_tick_within_two_seconds_though_leaders_die() {
     let mut longest_ms = 0;
@@ -101,8 +102,8 @@ fn the_message_follows_its_tick_within_two_seconds_though_leaders_die() {
     println!("from a tick to its message: at most {longest_ms} ms");
 }
 
-/// If each new leader waited a whole lease for a node that it can't reach, the balancing of leaders after a partition
-/// would hold a notification back for up to twice as long.
+/// A new leader waits one lease for a former leader that it can't reach. If each further leader began that wait again,
+/// the balancing of leaders after a partition would delay a notification for up to twice as long.
 #[test]
 fn a_second_change_of_leader_does_not_prolong_the_wait_for_one_that_is_cut_off() {
     let setting = Setting {
@@ -132,7 +133,7 @@ fn a_delivery_that_found_no_leader_within_the_lease_is_not_repeated() {
         respond_after_ms: 3_000,
         ..Setting::USUAL
     };
-    // Each seed ends the election at another point between two tries of the report.
+    // Each seed makes the election end at a different point between two attempts to report the delivery.
     for seed in 0..8 {
         let world = World::with(seed, setting, async |world| {
             world.set_up("default", world::CONFIG, world::RULES).await;
@@ -178,8 +179,8 @@ fn a_node_that_never_becomes_quiet_holds_a_new_leader_back_for_one_lease() {
     });
 }
 
-/// Checks that every outage has one message when it begins and one when it ends. A repeat is allowed only if nobody
-/// could record that the receiver had the first, and must have the same id.
+/// Checks that every outage has one notification when it begins and one when it ends. A notification may be repeated
+/// only if its first delivery couldn't be recorded, and the repetition must have the same id.
 fn check_deliveries(world: &World, seed: u64) {
     let delivered = world.deliveries();
     let mut by_event: BTreeMap<(String, String, bool), Vec<&Delivery>> = BTreeMap::new();
@@ -212,7 +213,8 @@ failures: {:?}",
     for (event, deliveries) in by_event {
         for pair in deliveries.windows(2) {
             let [before, after] = pair else { continue };
-            // A node that was cut off may still finish what it had begun.
+            // A failure of the sending node excuses a repetition, because a node that was cut off may still finish a
+            // delivery that it had begun.
             let in_doubt = before.is_unanswered
                 || world.failed_between(before.node, before.at_ms - LONGEST_ATTEMPT_MS, after.at_ms);
             assert!(

@@ -78,7 +78,8 @@ async fn put(ruler: &Ruler, namespace: &str) {
     ruler.ask("t".into(), request).await.unwrap();
 }
 
-/// How many rule groups there are according to a ruler. Its replica catches up first, however long that takes.
+/// Returns the number of rule groups according to `ruler`. It first waits for the ruler's replica to catch up, however
+/// long that takes.
 async fn count(node: &Node, ruler: &Ruler) -> usize {
     if let Some(replica) = node.host.replicas.get(RULES_TABLE.group) {
         replica.catch_up(LIMIT).await.unwrap();
@@ -158,7 +159,7 @@ async fn a_replica_leaves_its_node_and_a_new_one_comes_back_and_leads() {
     put(&rulers[2], "before").await;
     first.host.replicas.get(group).unwrap().flush().await.unwrap();
 
-    // The leader itself leaves, with its workers.
+    // Move the leader's own replica, so that the leader's workers have to stop too.
     testbed.move_replica(group, first, third).await;
     until("it to be erased", || first.host.replicas.erased() == 1).await;
     assert_eq!(first.stored(group).await, []);

@@ -1,4 +1,5 @@
-//! Hand-overs and overrides while leaders fail, at each of the steps right after them (ALR-9).
+//! Tests of on-call hand-overs and overrides. The leader fails at each of the first steps after a hand-over or override
+//! (ALR-9).
 
 use std::ops::Range;
 use std::time::Duration;
@@ -19,7 +20,7 @@ const HAND_OVERS: i64 = 9;
 /// The leader is killed a few steps after each hand-over or override. The number of steps cycles from 1 to this value.
 const STEPS: u32 = 8;
 
-/// Returns the time of a hand-over. Each is in the middle of the outages of a period.
+/// Returns the time of the hand-over with this number. Each hand-over falls in the middle of the outages of one period.
 fn hand_over_ms(number: i64) -> i64 {
     BEGIN_MS + number * PERIOD_MS - DOWN_MS / 2 + 1_000
 }
@@ -59,7 +60,8 @@ fn add_override(id: impl ToString, period_ms: Range<i64>) -> RulerRequest {
     RulerRequest::ChangeOnCall(OnCallChange::AddOverride(id.to_string(), taken))
 }
 
-/// An override for Cy. It may be in force at any time in its period, and is certainly in force from `confirmed_ms` on.
+/// An override that puts the person Cy on call. It may be in force at any time in its period, and is certainly in force
+/// from `confirmed_ms` on.
 #[derive(Debug)]
 struct Taken {
     period_ms: Range<i64>,
@@ -98,7 +100,7 @@ async fn fail_at_hand_overs(world: &World, seed: u64) {
     std::future::pending().await
 }
 
-/// Whether somebody may be on call at a time, and whether they surely are.
+/// Returns whether `person` may be on call at `time_ms`, and whether they are certainly on call.
 fn is_on_call(person: &str, time_ms: i64, taken: &[Taken]) -> (bool, bool) {
     let number = (0..=HAND_OVERS)
         .rfind(|number| hand_over_ms(*number) <= time_ms)

@@ -13,7 +13,7 @@ use crate::schedule::{Carried, Schedule};
 use crate::slots::Slots;
 use crate::tenant::{GroupName, Progress, Tenant};
 
-/// A cluster in which the metric `old` is in the archive, if it has one.
+/// A mock of the stored series. If `has_archive` is set, the metric `old` is in the archive.
 struct Stored {
     has_archive: bool,
 }
@@ -85,7 +85,7 @@ async fn a_group_that_reads_the_archive_shares_neither_a_bundle_nor_a_slot() {
     }
     let bundles = schedule.take_due(&ruler, &tenant, &stored);
     assert_eq!(shown(&bundles), ["b", "ac"]);
-    // The tenant has one slot of each kind.
+    // Without shared slots, the tenant has just one evaluation slot of each kind.
     let slots = Slots::new(0, 0);
     let _hanging = slots.acquire("t", &bundles[0]).await.unwrap();
     let others = tokio::time::timeout(Duration::from_secs(1), slots.acquire("t", &bundles[1]));

@@ -1,4 +1,4 @@
-//! What comes before the first notification of a storm, and what after it.
+//! Tests which work is done before the first notification of an alert storm, and which work is deferred until after it.
 
 use std::time::Duration;
 
@@ -8,20 +8,20 @@ use tokio::time::{sleep, timeout};
 use super::world::{AlertsWrite, CONFIG, Delivery, Setting, Storage, World, until};
 use crate::rows::{self, Kind};
 
-/// The fewest alerts whose `ALERTS` are deferred.
+/// The smallest number of alerts at which writing their `ALERTS` samples is deferred.
 const ALERTS: usize = 5_000;
 const POLL: Duration = Duration::from_millis(10);
 const LARGE: Setting = Setting {
     limits_factor: 25,
     ..Setting::USUAL
 };
-/// The receiver responds after the samples have stopped waiting for it.
+/// A setting in which the receiver is so slow that the deferred samples are written before it responds.
 const SLOW_RECEIVER: Setting = Setting {
     respond_after_ms: 9_000,
     ..LARGE
 };
 
-/// Starts a storm whose alerts are all in one group. `more_rules` follow its rule in the rule group.
+/// Starts a storm whose alerts are all in one group. `more_rules` are added to the rule group after the storm's rule.
 async fn start_storm(world: &World, interval: &str, more_rules: &str) {
     let config = CONFIG.replace("[instance]", "[alertname]");
     let rules = format!("{{alert: Storm, expr: '{ALERTS}'}}, {more_rules}");
@@ -77,7 +77,7 @@ fn the_series_of_a_storm_wait_five_seconds_for_a_slow_receiver() {
         // `until_sending` returns a second after the decision to notify.
         let decided_ms = world.now_ms() - 1_000;
         let waited_ms = first_write(world).await.began_ms - decided_ms;
-        // An idle worker wakes up once a second.
+        // The range is over a second wide, because an idle worker wakes up only once a second.
         assert!((4_900..6_100).contains(&waited_ms), "{waited_ms} ms");
     });
 }
@@ -141,8 +141,8 @@ fn a_later_rule_of_the_group_sees_the_series_of_a_storm_at_the_same_tick() {
     });
 }
 
-/// Starts a group of three alerts and a rule that reads their `ALERTS`. Returns the error of the first rule and the
-/// number of alerts of the second, after the first notification.
+/// Starts a rule group with two rules: the first fires three alerts, and the second reads their `ALERTS`. Waits for the
+/// first notification, and returns the first rule's error and the second rule's number of alerts.
 async fn few_alerts_and_their_reader(world: &World) -> (String, usize) {
     let group = "{name: g, interval: 5m, rules: [{alert: Few, expr: '3'}, {alert: Reader, expr: ALERTS}]}";
     world.set_up("t", CONFIG, group).await;

@@ -38,7 +38,8 @@ impl Subscriber for Warnings {
 
 #[test]
 fn a_leader_without_a_quorum_warns_ever_more_rarely_and_anew_in_the_next_outage() {
-    // With only one subscriber, `tracing` would disable a warning for all threads if another test reached it first.
+    // Register a second subscriber. With only one, `tracing` would disable a warning for all threads if another test
+    // reached that warning first.
     let _second = Dispatch::new(NoSubscriber::default());
     let warnings = Arc::new(Warnings::default());
     let _default = tracing::subscriber::set_default(warnings.clone());
@@ -48,7 +49,8 @@ fn a_leader_without_a_quorum_warns_ever_more_rarely_and_anew_in_the_next_outage(
             .await;
         for outage in 1..=2 {
             world.cut_off_leader_for(Duration::from_mins(8)).await;
-            // One warning says that the leader restarts. Eight are for the failures 1, 2, 4, ..., 128 of about 210.
+            // One warning says that the leader restarts. There are about 210 failures, and the other eight warnings are
+            // for failures number 1, 2, 4, ..., 128.
             assert_eq!(warnings.0.swap(0, Ordering::Relaxed), 9, "outage {outage}");
             let is_leading = || (0..3).any(|node| world.any_ruler(node).metrics.leading.get() == 1);
             until("the leader to resume", Duration::from_millis(100), is_leading).await;

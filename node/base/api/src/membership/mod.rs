@@ -15,7 +15,7 @@ use crate::{ApiError, Change};
 
 pub use names::EnumName;
 
-/// What an operator asks for. Its text is the entry of the audit log.
+/// A change that an operator requests. Its `Display` text is recorded in the audit log.
 #[derive(Debug, Clone, PartialEq)]
 pub enum MembershipChange {
     /// Moves all replicas off nodes.
@@ -86,7 +86,7 @@ pub trait MembershipApi: Send + Sync {
     fn is_changing(&self) -> bool;
     /// The addresses of all members.
     fn endpoints(&self) -> Result<Vec<NodeEndpoint>, ApiError>;
-    /// The status as it would be after a change, or the error that would refuse it.
+    /// Returns the status as it would be after a change. Fails if the change would be refused.
     fn plan(&self, change: PlanMovesRequest) -> BoxFuture<'_, Result<MembershipStatus, ApiError>>;
     /// Stores a change with its audit record. Returns an index of the meta group's log that includes it.
     fn change(&self, change: MembershipChange, record: Change) -> BoxFuture<'_, Result<u64, ApiError>>;

@@ -1,4 +1,4 @@
-//! The names of the protocol's enums, as JSON has them.
+//! The names that the protocol's enum values have in JSON.
 
 use quorate_proto::v1::{healing, impaired_link, member, problem, replica_move};
 

@@ -57,7 +57,7 @@ impl Checker<'_> {
         })
     }
 
-    /// Where a key was given, as an aside in a message.
+    /// Returns where a key was given, phrased as a parenthetical remark for a message.
     pub(super) fn location(&self, key: &str) -> String {
         match self.origins.get(key) {
             Some(origin) => format!(" ({origin})"),

@@ -284,7 +284,7 @@ impl Checker<'_> {
                 format!("expected a whole number from 1 to {max}, found {value}")
             });
         }
-        // A node that joins gets these values from its cluster.
+        // The remaining checks don't apply to a node that joins, because it gets these values from its cluster.
         if !config.join.0.is_empty() {
             return;
         }
@@ -342,7 +342,8 @@ impl Checker<'_> {
             Duration::from_secs(60),
         );
         self.at_most("raft.spare_lag", &raft.spare_lag, Duration::from_millis(500));
-        // A leader may serve until its lease is over.
+        // A leader may serve until its lease is over, so the quorum timeout must not be shorter than the longest
+        // election timeout.
         self.ordered(
             ("raft.election_timeout_max", &raft.election_timeout_max),
             ("raft.quorum_timeout", &raft.quorum_timeout),
@@ -387,7 +388,7 @@ impl Checker<'_> {
             ("write.max_decompressed_bytes", &write.max_decompressed_bytes),
             false,
         );
-        // Snappy's block format counts in 32 bits.
+        // The limit is needed because Snappy's block format stores lengths in 32 bits.
         self.at_most(
             "write.max_decompressed_bytes",
             &write.max_decompressed_bytes,
@@ -466,7 +467,8 @@ impl Checker<'_> {
     }
 
     fn limits(&mut self, limits: &LimitsConfig) {
-        // Released versions accept any large value for these, and a file that worked must keep working.
+        // The upper bound of these limits isn't enforced, because released versions accept any large value for them,
+        // and a file that worked must keep working.
         let unbounded = [
             OOO_WINDOW,
             RETENTION,

@@ -9,7 +9,7 @@ use crate::logs::LogsConfig;
 use crate::traces::TracesConfig;
 use crate::values::ByteSize;
 
-/// A group needs room for several flushes.
+/// The lowest disk limit per group, in MiB. A group needs room for several flushes.
 const MIN_MIB_PER_GROUP: u64 = 16;
 
 impl Checker<'_> {

@@ -1,8 +1,8 @@
 //! The queue in which tenants wait for a limited number of permits.
 //!
-//! A free permit goes to the waiting tenant with the fewest running requests, and tenants with equally many get permits
-//! round robin. So if another tenant floods the queue, a tenant that runs nothing waits only until one running request
-//! ends. The requests of one tenant start in the order of their arrival.
+//! A free permit goes to the waiting tenant with the fewest running requests. Tenants with the same number take turns.
+//! So if one tenant floods the queue, a tenant without running requests waits only until one running request ends. The
+//! requests of one tenant start in the order of their arrival.
 
 mod options;
 mod state;
@@ -39,7 +39,7 @@ impl FairQueue {
         FairQueue(Arc::new(Mutex::new(State::new(options))))
     }
 
-    /// Waits for a permit, until `deadline` if there is one. Dropping the future leaves the queue.
+    /// Waits for a permit, until `deadline` if there is one. Dropping the future removes the request from the queue.
     pub async fn acquire(&self, tenant: &str, deadline: Option<Instant>) -> Result<Permit, QueueError> {
         self.acquire_within(tenant, Bound::NONE, deadline).await
     }
@@ -62,7 +62,7 @@ impl FairQueue {
             id,
         };
         let Some(deadline) = deadline else {
-            // The sender is dropped without sending only when the permit is dropped.
+            // This can't fail, because the sender is dropped without sending only when the permit is dropped.
             let _ = started.await;
             return Ok(permit);
         };
@@ -73,7 +73,8 @@ impl FairQueue {
         Ok(permit)
     }
 
-    /// Changes the limit for the requests of a tenant that wait already.
+    /// Changes a tenant's limit of running requests. The new limit applies to the tenant's requests that are already
+    /// waiting.
     pub fn set_max_running(&self, tenant: &str, max_running: Bound) {
         self.0.lock().set_max_running(tenant, max_running);
     }

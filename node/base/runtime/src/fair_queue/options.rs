@@ -51,13 +51,13 @@ pub struct QueueOptions {
     pub name: &'static str,
     /// The plural noun that error messages use for the queue's requests.
     pub requests: &'static str,
-    /// The running requests of all tenants.
+    /// The maximum number of running requests of all tenants together.
     pub max_running: Bound,
-    /// The running requests of one tenant.
+    /// The maximum number of running requests of one tenant.
     pub max_running_per_tenant: Bound,
-    /// The waiting requests of one tenant. Further ones are refused at once.
+    /// The maximum number of waiting requests of one tenant. Further requests are refused at once.
     pub max_waiting_per_tenant: Bound,
-    /// The permits for tenants that run nothing.
+    /// The permits that are reserved for tenants without a running request.
     pub reserve: Reserve,
 }
 
@@ -81,10 +81,10 @@ pub enum QueueError {
     /// The tenant's queue is full.
     #[error("too many {0} of this tenant are waiting on this node ({1}); retry later")]
     Full(&'static str, Bound),
-    /// The deadline passed while the tenant ran as many requests as it may.
+    /// The deadline passed while the tenant was at its limit of running requests.
     #[error("the request timed out while it waited for other {0} of this tenant ({1}); retry later")]
     TenantBusy(&'static str, Bound),
-    /// The deadline passed while the permits were taken.
+    /// The deadline passed while all permits were in use.
     #[error("the request timed out while it waited for other {0} on this node ({1}); retry later")]
     NodeBusy(&'static str, Bound),
 }

@@ -23,7 +23,8 @@ pub struct QueueStats {
     pub timed_out: u64,
 }
 
-/// The number of a tenant's running requests, and its `served_at`. The lowest rank gets the next permit.
+/// The number of a tenant's running requests, and the tenant's `served_at`. The tenant with the lowest rank gets the
+/// next permit.
 type Rank = (usize, u64);
 
 #[derive(Debug)]
@@ -85,7 +86,7 @@ impl State {
         self.stats
     }
 
-    /// Adds a request, which `start` wakes when it has a permit. Returns its tenant and its id.
+    /// Adds a request, and returns its tenant and its id. `start` is signalled when the request gets a permit.
     pub(super) fn enqueue(
         &mut self,
         tenant: &str,
@@ -151,7 +152,8 @@ impl State {
         {
             let mut tenant = self.take(&name.clone());
             if let Some((_, start)) = tenant.waiting.pop_first() {
-                // If the request is being canceled, dropping its permit releases it.
+                // The send fails if the request is being canceled. Dropping the request's `Permit` then releases the
+                // permit.
                 let _ = start.send(());
                 tenant.running += 1;
                 tenant.served_at = self.next_tick();

@@ -40,7 +40,7 @@ fn wait<'a>(queue: &'a FairQueue, tenant: &'a str) -> Request<'a> {
     request
 }
 
-/// Clients that each send one slow request after the other.
+/// Starts `clients` clients. Each sends slow requests, one after the other.
 fn flood(queue: &FairQueue, tenant: &'static str, clients: usize) -> JoinSet<()> {
     let client = |_| {
         let queue = queue.clone();

@@ -126,7 +126,7 @@ pub fn future_voters(info: &GroupInfo) -> Vec<u64> {
 }
 
 fn group(id: GroupId, info: &GroupInfo, survey: &Survey) -> ring::Group {
-    // A learner that is being filled takes space like a joining replica.
+    // A learner that is still being copied to counts like a joining replica, because it takes space in the same way.
     let receiving = info.joining().iter().chain(&info.learners);
     let receiving = receiving.filter(|&&replica| survey.is_copying(info, replica));
     let stalled = survey

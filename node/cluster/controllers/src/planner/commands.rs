@@ -93,8 +93,8 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
     let is_needless = matches!(moving.reason, MoveReason::Repair | MoveReason::Drain)
         && !info.is_repairing()
         && replaced.iter().all(|&node| is_active(node) && survey.is_up(node));
-    // The plan assumes that this move has finished, so it contains a repair only if this move leaves a lost voter in
-    // place.
+    // Look for a planned repair of this group. The plan assumes that this move has finished, so it contains such a
+    // repair only if this move leaves a lost voter in place.
     let mut repairs = assessment
         .plan
         .moves

@@ -59,7 +59,7 @@ pub enum HealingBlocked {
         /// The number of voters that form a majority.
         needed: usize,
     },
-    /// No node that responds leads the meta group.
+    /// No responding node leads the meta group.
     #[error("the meta group has no leader; start the nodes that are down")]
     NoLeader,
     /// More than a third of the nodes are down, which is more likely a temporary outage than a permanent loss.
@@ -168,7 +168,7 @@ fn time_left_ms(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> R
     let missed_ms = match absence.confirmed_ms() {
         Some(missed_ms) => missed_ms,
         // The voters notice a failure at different times. So the lack of a majority isn't reported as an obstacle until
-        // one voter has missed the node for all of `replace_after`.
+        // some voter has been unable to reach the node for the whole of `replace_after`.
         None if absence.longest_ms() < after_ms => 0,
         None => {
             return Err(HealingBlocked::NotConfirmed {
@@ -183,11 +183,11 @@ fn time_left_ms(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> R
     Ok(after_ms.saturating_sub(missed_ms.min(leading_ms)))
 }
 
-/// Fails if too many nodes, or nodes in several zones, are down, because rebuilding many nodes at once would overload
+/// Fails if too many nodes are down, or nodes in several zones, because rebuilding many nodes at once would overload
 /// the rest.
 ///
-/// Nodes that an operator has drained don't count, and neither do dead ones with nothing left to copy. Replicas of the
-/// meta group are ignored, because every node has its data already.
+/// Nodes that an operator has drained don't count, and neither do nodes that are down but have no replica left to
+/// rebuild. Replicas of the meta group are ignored, because every node already has that group's data.
 fn check_extent(cluster: &Cluster, survey: &Survey) -> Result<(), HealingBlocked> {
     let groups = cluster.groups.iter().filter(|(group, _)| **group != META_GROUP);
     let holding: BTreeSet<u64> = groups

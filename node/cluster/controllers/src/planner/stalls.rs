@@ -9,7 +9,7 @@ use quorate_raft_log::{GroupId, ReplicaId};
 
 use super::survey::Survey;
 
-/// The status shows a copy that has made no progress for this long.
+/// The time without progress after which the status shows a copy as stalled.
 const SHOW_AFTER: Duration = Duration::from_secs(30);
 /// A move is cancelled after this time without progress. The time allows for installing a large snapshot, which shows
 /// no progress for a while.
@@ -17,8 +17,8 @@ pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// After a move is cancelled as stalled, the group isn't copied to the same node for this long. That is enough time to
 /// try two other nodes.
 const AVOID_FOR: Duration = Duration::from_secs(10 * 60);
-/// How often a snapshot transfer may restart without getting further than before. A transfer restarts when the leader
-/// changes, but one that restarts more often is failing at the same point each time.
+/// The maximum number of times that a snapshot transfer may restart without getting further than before. A transfer
+/// restarts when the leader changes. If it restarts more often than this, it is failing at the same point each time.
 const MAX_RESTARTS: u32 = 3;
 
 /// Whether the planner has given up on a copy.
@@ -37,7 +37,8 @@ pub(super) struct Stalls {
 /// The progress of the snapshot transfers to one replica.
 #[derive(Debug, Default)]
 struct Received {
-    /// The most bytes received since the last restart that was counted. `record_bytes` is the most in any attempt.
+    /// The highest byte count since the last restart that `restarts` counted. `record_bytes` is the highest byte count
+    /// of any attempt.
     max_bytes: u64,
     record_bytes: u64,
     /// The number of restarts since `record_bytes` last grew.
@@ -65,7 +66,7 @@ impl Received {
 struct Watched {
     stall: Stall,
     progressed: Instant,
-    /// The lowest lag that the slowest target has had, in entries, since a snapshot last advanced.
+    /// The lowest lag of the slowest target, in entries, since a snapshot transfer last advanced.
     min_lag: u64,
 }
 
@@ -131,7 +132,8 @@ impl Watched {
         let Some(slowest) = targets.min_by_key(|&target| survey.usage(target).applied_index) else {
             return;
         };
-        // If no voter reports, the lag is unknown. A target that applies entries more slowly than they come never catches up.
+        // If no voter reports, the lag is unknown and doesn't count as progress. Only a shrinking lag counts, because a
+        // target that applies entries more slowly than they arrive never catches up.
         let lag = match newest {
             0 => u64::MAX,
             _ => newest.saturating_sub(survey.usage(slowest).applied_index),

@@ -166,7 +166,8 @@ impl Status {
             blocked: plan.blocked.clone(),
             nodes: nodes(assessment),
             under_replicated: under_replicated(&cluster.groups, cluster.replication_factor, |info, voter| {
-                // The voter of a node that lost its disk is empty at first.
+                // A voter that is still being copied to doesn't count. The new voter of a node that lost its disk is
+                // empty at first.
                 survey.is_up(voter.node) && !survey.is_copying(info, voter)
             }),
         }
@@ -182,8 +183,8 @@ impl Status {
     pub fn obstacle_for(&self, node: u64) -> Option<&Blocked> {
         let all = self.blocked.iter().filter(|blocked| blocked.node == Some(node));
         let all = all.filter(|blocked| blocked.obstacle != Obstacle::Stalled);
-        // A lost quorum is reported first because it is the most serious. Then shards are preferred, because their
-        // obstacle is more informative than another group's.
+        // A lost quorum is reported first, because it is the most serious obstacle. After that, the obstacle of a shard
+        // is preferred, because it is more informative than that of another group.
         all.min_by_key(|blocked| (blocked.obstacle != Obstacle::NoQuorum, !is_shard(blocked.group)))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_cluster::meta::{GroupInfo, ReplicaInfo};
 use quorate_proto::internal::{ReplicaUsage, Stall, UsageResponse};
 
-/// A replica that is at most this many entries behind the voters has caught up.
+/// The maximum number of entries by which a replica may lag behind the voters and still count as caught up.
 const MAX_LAG_ENTRIES: u64 = 5_000;
 
 /// The reports of the nodes that responded, by node.
@@ -62,8 +62,8 @@ impl Survey {
         absences
     }
 
-    /// Returns how long the leader of the meta group has led. If a former leader still claims to lead, the shorter time
-    /// counts.
+    /// Returns how long the leader of the meta group has led. If a former leader still claims to lead, the shorter of
+    /// the two times is returned.
     pub(super) fn leading_ms(&self) -> Option<u64> {
         self.0.values().filter_map(|report| report.leading_ms).min()
     }

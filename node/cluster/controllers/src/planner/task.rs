@@ -30,12 +30,12 @@ use super::survey::Survey;
 const TICK: Duration = Duration::from_secs(1);
 /// The time between two plans while a node is down or a change is blocked.
 const WATCHFUL_PAUSE: Duration = Duration::from_secs(3);
-/// The time between two plans while only sizes and loads can change the outcome.
+/// The time between two plans while only changes of sizes and loads can lead to a different plan.
 const QUIET_PAUSE: Duration = Duration::from_secs(60);
-/// The time between two plans in a cluster that isn't rebalanced. There, only a change of the placement or a node that
-/// is down can change the outcome.
+/// The time between two plans in a cluster that isn't rebalanced. In such a cluster, the plan can change only if the
+/// placement changes or a node goes down.
 const IDLE_PAUSE: Duration = Duration::from_secs(3_600);
-/// A node that takes longer to report counts as down.
+/// The timeout of a survey. A node that doesn't report in time counts as down.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a survey is cached for status requests, because many clients may ask at once.
 const SURVEY_LIFETIME: Duration = Duration::from_secs(1);
@@ -50,7 +50,7 @@ pub struct PlannerContext {
     pub meta: MetaReplica,
     /// The open replicas of all groups.
     pub replicas: Arc<Replicas>,
-    /// The source of the free disk space.
+    /// Reports the free disk space.
     pub gate: Arc<Gate>,
     /// The clock that maintenance windows are checked against.
     pub clock: Arc<dyn Clock>,
@@ -119,7 +119,7 @@ impl Planner {
             return Err(ApiError::new(ErrorCode::BadData, UNFINISHED));
         }
         let survey = {
-            // Callers that arrive while the nodes are asked wait for the same responses.
+            // The lock is held during the survey, so that callers that arrive meanwhile wait for the same responses.
             let mut cached = self.cached.lock().await;
             match cached.as_ref().filter(|(at, _)| at.elapsed() < SURVEY_LIFETIME) {
                 Some((_, survey)) => survey.clone(),
@@ -216,7 +216,7 @@ impl Planner {
 
     /// Notes which peers are missing, and plans while this node leads the meta group. It never returns.
     pub async fn run(self: Arc<Self>) {
-        // The loops are separate, so that a slow proposal doesn't hide that a peer has responded.
+        // The loops are separate, so that peers' responses are still observed during a slow proposal.
         tokio::join!(self.keep_observing(), self.keep_planning());
     }
 
@@ -330,7 +330,8 @@ impl Planner {
             }
             match self.context.meta.command(&self.context.peers, &command).await {
                 Ok(Reply::Done) => tracing::info!(?command, "the planner changed the placement"),
-                // The state has changed since the plan was made, and the next plan starts from the new one.
+                // A refusal is harmless. It means that the state has changed since the plan was made, and the next plan
+                // starts from the new state.
                 Ok(reply) => tracing::info!(?command, ?reply, "a command of the planner was refused"),
                 Err(error) => {
                     tracing::warn!(?command, %error, "a command of the planner isn't committed yet");
@@ -365,8 +366,9 @@ fn changed(mut state: MetaState, commands: &[MemberCommand]) -> Result<Cluster, 
     state.cluster.ok_or_else(forming)
 }
 
-/// Returns the nodes whose replicas should be rebuilt but can't be. Blocks that an operator intends are left out. So is
-/// `NoLeader`, because a leader sees it only in the first tick of its term.
+/// Returns the nodes whose replicas should be rebuilt but can't be. It leaves out nodes whose healing an operator has
+/// blocked on purpose. It also leaves out `NoLeader`, because a leader sees that reason only in the first tick of its
+/// term.
 fn blocked_healing(status: &Status) -> BTreeMap<u64, HealingBlocked> {
     let blocked = status.nodes.iter().filter_map(|node| match node.healing? {
         Healing::Blocked(why) if !why.is_intended() && why != HealingBlocked::NoLeader => {

@@ -31,8 +31,8 @@ struct Bed {
 }
 
 impl Bed {
-    /// Creates a cluster of `nodes` initial nodes. The first three hold all six shards and the rules group. Shard N has
-    /// N GB.
+    /// Creates a cluster of `nodes` initial nodes. The first three hold all six shards and the rules group. Shard N
+    /// holds N GB of data.
     fn new(nodes: u64) -> Bed {
         let node = |id| NodeInfo {
             id,

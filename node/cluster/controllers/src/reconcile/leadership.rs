@@ -1,5 +1,5 @@
-//! Transfers the leadership of this node's groups to better leaders: to the preferred one, to one with better links,
-//! and to any other when this node can't lead.
+//! Transfers the leadership of this node's groups to better leaders: to the preferred leader, to a node with better
+//! links, or to any other node when this node can't lead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,8 +57,8 @@ impl Handovers {
             .unwrap_or(&LeaderChoice::default()))
     }
 
-    /// Hands over all groups for which this node is a bad leader. If there are none, hands over one group that has a
-    /// better leader.
+    /// Hands over all groups for which this node is a bad leader. If there are no such groups, it hands over one group
+    /// for which another node would be a better leader.
     pub(super) async fn improve(&self, view: &View) {
         let mut urgent = Vec::new();
         let mut others = Vec::new();
@@ -66,7 +66,7 @@ impl Handovers {
             let Some(info) = view.groups.get(&replica.id()) else {
                 continue;
             };
-            // A leader is the source of snapshots, so a damaged one hands over even during a move.
+            // Snapshots are sent from the leader, so a damaged leader hands over even during a move.
             let is_damaged = |voter| view.members.scrubs.is_damaged(replica.id(), voter);
             if is_damaged(replica.replica()) {
                 let keeps_it = |other| {
@@ -140,8 +140,8 @@ impl Handovers {
         }
     }
 
-    /// Returns the best other voter among those whose nodes can lead and pass `is_allowed`. The criteria, in order, are
-    /// that it is intact, isn't leaving, has the best links, and has the longest log.
+    /// Returns the best of the other voters whose nodes can lead and pass `is_allowed`. The criteria, in order, are
+    /// that the voter is intact, isn't leaving, has the best links, and has the longest log.
     fn best_among(&self, led: &Replica, is_allowed: fn(&LeaderChoice, u64) -> bool) -> Option<ReplicaId> {
         let status = led.group().status();
         let view = self.view.get().filter(|_| status.role == Role::Leader)?;
@@ -174,7 +174,8 @@ impl Handovers {
         let all = self.replicas.with_successors();
         let transfers = all.iter().map(|replica| async move {
             if let Some(to) = self.best_among(replica, |_, _| true) {
-                // The caller tries again, or stops and lets the others elect.
+                // An error is ignored. The caller either tries again, or stops the node and lets the other voters elect
+                // a leader.
                 let _ = transfer(replica, to).await;
             }
         });

@@ -22,7 +22,8 @@ use super::step::{Followers, Step, change_of_learners, next_step};
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for each of the two steps of a linearizable read: getting the read index, and applying entries up to it.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(3);
-/// The largest lag at which a replica counts as caught up. A busy shard commits that many entries in a few seconds.
+/// The largest lag at which a replica counts as caught up. A busy shard commits this number of entries in a few
+/// seconds.
 const MAX_LAG: MaxLag = MaxLag {
     time: Duration::from_secs(1),
     unapplied_entries: 1_000,
@@ -33,7 +34,7 @@ const MAX_LAG: MaxLag = MaxLag {
 pub enum StepOutcome {
     /// The group matches its placement, or another replica leads it.
     Idle,
-    /// Something has changed, and the next step may follow at once.
+    /// The step has changed something, and the next step may follow at once.
     Advanced,
     /// The next step needs time, as when a replica is catching up.
     Waiting,
@@ -73,7 +74,7 @@ pub trait StepContext: Send + Sync {
     /// How long a former leader of the group may still act as one.
     fn leader_lease(&self) -> Duration;
 
-    /// Whether a node should be given a leadership.
+    /// Whether `node` may be made the leader of a group.
     fn may_lead(&self, node: u64) -> bool;
 
     /// Reads the group's placement linearizably. `None` if the group doesn't exist.
@@ -94,8 +95,8 @@ pub struct MembershipReconciler<C> {
     context: C,
     /// The term in which the times below were taken.
     term: u64,
-    /// The move during which `behind_since` was recorded. A group without a move isn't probed, so older times are
-    /// meaningless.
+    /// The move during which `behind_since` was recorded. Times from before that move are meaningless, because a group
+    /// without a move isn't probed.
     probed_move: Option<u64>,
     /// For each lagging replica, the time since which no probe has found it caught up.
     behind_since: BTreeMap<ReplicaId, Duration>,
@@ -125,8 +126,8 @@ impl<C: StepContext> MembershipReconciler<C> {
             self.behind_since.clear();
             self.switched = None;
         }
-        // The membership is read first, so the placement read below is at least as new as the one that led to this
-        // membership.
+        // The membership is read before the placement. So the placement that is read below is at least as new as the
+        // placement that led to this membership.
         let noted = self.context.group().membership();
         if !noted.is_committed {
             return Ok(StepOutcome::Waiting);
@@ -217,8 +218,8 @@ impl<C: StepContext> MembershipReconciler<C> {
         Ok(StepOutcome::Advanced)
     }
 
-    /// Finishes the move `id`, once a former leader's lease has ended and `noted` is confirmed as the newest
-    /// membership.
+    /// Finishes the move `id`, but only after a former leader's lease has ended and `noted` is confirmed to be the
+    /// newest membership.
     async fn finish(&mut self, noted: &GroupMembership, id: u64) -> Result<StepOutcome, StepError> {
         let now = self.context.now();
         self.switched.take_if(|(switched, _)| *switched != id);

@@ -1,6 +1,6 @@
-//! What leaders do to keep their groups as the meta state wants them: they change the membership, propose the entries
-//! that the kind of group needs, and hand over to the preferred leader. This module also hands over leadership before a
-//! node stops.
+//! The work with which leaders keep their groups in line with the meta state. A leader changes its group's membership,
+//! proposes the entries that the kind of group needs, and hands over to the preferred leader. This module also hands
+//! over leadership before a node stops.
 
 mod leadership;
 mod membership;
@@ -86,7 +86,7 @@ impl Reconciler {
             }
             kept = open;
             while tasks.try_join_next().is_some() {}
-            // The sender lives as long as `self`.
+            // This can't fail, because the sender lives as long as `self`.
             let _ = changes.changed().await;
         }
     }
@@ -133,8 +133,8 @@ impl Reconciler {
         }
     }
 
-    /// Whether the view suggests that a step is needed, which justifies the cost of its linearizable read. The view may
-    /// be stale, so it decides nothing else.
+    /// Whether the view suggests that a step is needed. This check saves the linearizable read that each step costs.
+    /// The view may be stale, so it is used for no other decision.
     fn has_work(&self, replica: &Replica) -> bool {
         let Some(view) = self.view.get().filter(|_| replica.leads()) else {
             return false;

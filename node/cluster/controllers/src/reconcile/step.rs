@@ -20,7 +20,7 @@ pub enum Step {
     Propose(MoveCommand),
 }
 
-/// What a leader knows of the replicas that vote or are to vote.
+/// What a leader knows of the current and future voters.
 #[derive(Debug, Default)]
 pub(super) struct Followers {
     pub(super) progress: BTreeMap<ReplicaId, MemberProgress>,
@@ -33,9 +33,9 @@ impl Followers {
         self.progress.get(&replica) == Some(&MemberProgress::CaughtUp)
     }
 
-    /// Returns the wait that is needed, if any, before `voters` can become the group's voters. All of `required` and a
-    /// majority of `voters` must have caught up. A joint configuration without a majority of the new voters would stop
-    /// the group, and can't be undone.
+    /// Returns a step that waits for lagging replicas, or `None` if `voters` can become the group's voters now. All of
+    /// `required` and a majority of `voters` must have caught up. A joint configuration without a majority of the new
+    /// voters would stop the group, and can't be undone.
     fn missing(&self, voters: &BTreeSet<ReplicaId>, required: &BTreeSet<ReplicaId>) -> Option<Step> {
         let mut behind: Vec<ReplicaId> = voters.iter().copied().collect();
         behind.retain(|voter| !self.is_caught_up(*voter));
@@ -59,7 +59,7 @@ pub fn is_as_wanted(membership: &GroupMembership, wanted: &GroupInfo) -> bool {
 }
 
 /// Returns the change of learners that makes Raft's members match the placement, if they differ. A former voter stays a
-/// learner until its move is finished, so that it knows its leader for as long as the placement sends requests to it.
+/// learner until its move is finished. The placement sends requests to it until then, so it has to know the leader.
 pub(super) fn change_of_learners(
     own: ReplicaId,
     membership: &GroupMembership,
@@ -137,12 +137,13 @@ fn must_revert(
     };
     *present != new
         && new.intersection(&followers.lost).any(is_needed)
-        // All current voters must still be in the placement. One whose node was wiped isn't.
+        // All current voters must still be in the placement, which isn't true of a voter whose node was wiped.
         && present.is_subset(&ids(wanted.serving()))
         && followers.missing(present, &BTreeSet::new()).is_none()
 }
 
-/// Returns the step toward the wanted voters, or `None` if the group has them and one of them leads.
+/// Returns the next step toward the wanted voters, or `None` if the group already has those voters and one of them
+/// leads.
 fn change_of_voters(
     own: ReplicaId,
     membership: &GroupMembership,
@@ -329,7 +330,7 @@ mod tests {
             (&[1, 2], &[4], &[2, 4], &[1], 4),
             (&[1, 2, 3], &[4], &[1, 2, 4], &[3], 4),
             (&[1, 2, 3], &[], &[1, 2], &[3], 2),
-            // The leader has given the new voters their votes, and can't hand over.
+            // In this case the leader has already made the new replicas voters, and can't hand over its leadership.
             (&[1, 4, 5], &[2], &[4, 5], &[1, 2], 5),
         ] {
             let membership = raft(present, learners);

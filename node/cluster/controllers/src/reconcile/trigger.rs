@@ -44,7 +44,8 @@ impl ReconcileTrigger {
         if leads && Instant::now() < self.until {
             return;
         }
-        // A dropped sender counts as a change. The caller's tick keeps that from becoming a busy loop.
+        // A dropped sender counts as a change. This doesn't cause a busy loop, because the caller also waits for a
+        // tick.
         tokio::select! {
             _ = self.leadership.changed() => {}
             _ = self.view.changed(), if leads => {}

@@ -17,8 +17,8 @@ use super::schedule::{Now, due};
 use super::scrubber::{Own, Scrubber};
 
 const TICK: Duration = Duration::from_secs(1);
-/// How often the schedule is checked while nothing is due, unless scrubs are frequent. This only has to notice that
-/// time has passed, because any other reason for a scrub comes with a notification.
+/// How often the schedule is checked while nothing is due, unless scrubs are frequent. The check only has to notice
+/// that a scrub has become due with time, because every other reason for a scrub triggers a notification.
 const QUIET_TICK: Duration = Duration::from_secs(10);
 /// Scrubs are frequent if their interval is shorter than this.
 const FREQUENT_MS: u64 = 10 * 60_000;
@@ -26,7 +26,7 @@ const FREQUENT_MS: u64 = 10 * 60_000;
 const TURN: Duration = Duration::from_secs(1);
 /// The pause after a failure that isn't damage.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
-/// How long a report may take to show in this node's view. Until then, its replica still looks due.
+/// The timeout for a report to appear in this node's view. Until it appears, the scrubbed replica still looks due.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Key = (GroupId, ReplicaId);
@@ -96,8 +96,8 @@ impl Passes<'_> {
                 && (context.replicas.replica(group, held.replica).is_some()
                     || context.replicas.damage(group, held.replica).is_some())
             {
-                // Among equally urgent replicas, one whose pass has begun goes first. Next is the one that was scrubbed
-                // longest ago, so a short interval starves none.
+                // Among equally urgent replicas, a replica whose pass has begun goes first. Next is the replica that
+                // was scrubbed longest ago, so that no replica starves if the interval is short.
                 let last = view.members.scrubs.pass(group, held.replica);
                 all.insert(
                     key,
@@ -118,7 +118,7 @@ impl Passes<'_> {
         let (group, replica) = key;
         let replicas = &self.scrubber.context.replicas;
         let Some(open) = replicas.replica(group, replica) else {
-            // The replica may be closed because it is too damaged to open.
+            // The replica isn't open. If damage is the reason, report that damage as the result of the pass.
             if let Some(damage) = replicas.damage(group, replica) {
                 self.report(key, (epoch, 0), Some(damage)).await;
             }
@@ -142,7 +142,8 @@ impl Passes<'_> {
         }
     }
 
-    /// Reads for one turn, and returns the scrub unless it has ended. Adds the number of bytes read to `bytes`.
+    /// Reads for one `TURN`, and adds the number of bytes read to `bytes`. Returns the scrub so that it can be
+    /// continued, or `None` if it has ended.
     async fn read(
         &self,
         replica: Arc<Replica>,
@@ -173,7 +174,8 @@ impl Passes<'_> {
         Ok(Some(scrub))
     }
 
-    /// Reports the result of a pass, and retries until the meta group has it, because the pass may have taken hours.
+    /// Reports the result of a pass. It retries until the meta group has stored the report, because the pass may have
+    /// taken hours.
     async fn report(&self, (group, replica): Key, (epoch, bytes): (u64, u64), damage: Option<String>) {
         let context = &self.scrubber.context;
         self.scrubber.counts.passes.fetch_add(1, Ordering::Relaxed);

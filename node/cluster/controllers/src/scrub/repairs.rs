@@ -18,7 +18,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// The repair state that was last logged for each damaged replica.
 type Logged = BTreeMap<(GroupId, ReplicaId), RepairState>;
 
-/// Checks this node's replicas for damage in each tick, and retries what fails in the next. Never returns.
+/// Checks this node's replicas for damage in each tick. Whatever fails is retried in the next tick. Never returns.
 pub(super) async fn keep_repairing(scrubber: &Scrubber) {
     let mut logged = Logged::new();
     // When each damaged replica was last seen being replaced.

@@ -46,8 +46,8 @@ pub(super) fn due(
     let period = |ms| period(group, held.node, interval_ms, ms);
     let is_due = interval_ms > 0
         && match scrubs.pass(group, held.replica) {
-            // The replica is also due if the current period is earlier than that of its last scrub. Otherwise a clock
-            // that was once ahead would stop all scrubs.
+            // Any other period makes the replica due, even one that is earlier than the period of its last scrub.
+            // Otherwise a clock that was ahead in the past would stop all scrubs.
             Some(last) => period(last.finished_ms) != period(now.wall_ms),
             None => now.uptime_ms >= interval_ms.min(FIRST_SCRUB_AFTER_MS),
         };
@@ -56,7 +56,8 @@ pub(super) fn due(
 
 /// Returns the number of the scrub interval that contains `ms`. Each replica's intervals begin at a different offset.
 fn period(group: GroupId, node: u64, interval_ms: u64, ms: i64) -> i128 {
-    // Multiples of an irrational fraction of 2^64 are spread evenly, however many shards and nodes there are.
+    // The constants are irrational fractions of 2^64. Their multiples spread the offsets evenly, however many shards
+    // and nodes there are.
     let of_shard = u64::from(group).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let fraction = of_shard.wrapping_add(node.wrapping_mul(0x6a09_e667_f3bc_c908));
     let offset_ms = (u128::from(fraction) * u128::from(interval_ms)) >> 64;

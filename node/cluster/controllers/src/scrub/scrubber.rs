@@ -70,7 +70,7 @@ impl Scrubber {
         own.collect()
     }
 
-    /// Returns a description of the replica's damage. The meta group's record is preferred, and survives a restart of
+    /// Returns a description of the replica's damage. It prefers the meta group's record, which survives a restart of
     /// this node.
     pub(super) fn damage(&self, view: &View, Own { group, held, .. }: Own<'_>) -> Option<String> {
         let reported = view.members.scrubs.damage(group, held.replica);

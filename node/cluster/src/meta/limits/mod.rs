@@ -1,14 +1,16 @@
 //! Limits that change while the cluster runs, and the quotas that divide a tenant's series among shards.
 //!
-//! A tenant's limit of series applies to the whole cluster, but series are registered by shards that do not ask each
-//! other. So each shard has a quota, and the meta group ensures that the quotas of a tenant never exceed its limit. A
-//! shard that needs more asks for it. The steps are small compared with the limit, so that little quota is left unused
-//! on shards when the limit is reached. After every change of such a limit a new epoch begins: old quotas are void, and
-//! nothing is granted before every shard has reported how many series it has already.
+//! A tenant's series limit applies to the whole cluster, but each shard registers series without asking the other
+//! shards. So each shard has a quota, and the meta group ensures that the quotas of a tenant never add up to more than
+//! its limit. A shard that needs more quota asks for it. Quota is granted in steps that are small compared with the
+//! limit, so that little is left unused on shards when the limit is reached.
 //!
-//! From [`level::ACTIVE_SERIES`] on, shards return what they don't use. Grants and returns are totals that only grow.
-//! The meta group learns of a grant before the shard does, and of a return after the shard does, so it never counts
-//! less than a shard holds.
+//! Every change of a series limit begins a new *epoch*. The old quotas are then void, and nothing is granted until
+//! every shard has reported how many series it already has.
+//!
+//! From [`level::ACTIVE_SERIES`] on, shards return the quota that they don't use. Grants and returns are totals that
+//! only grow. The meta group learns of a grant before the shard does, and of a return after the shard does. So the meta
+//! group never counts less quota than a shard holds.
 
 use std::collections::BTreeMap;
 
@@ -45,17 +47,18 @@ pub struct ClusterLimits {
     pub max_ahead_ms: u64,
     /// The maximum number of series in a shard. Further ones are rejected.
     pub max_series_per_shard: u64,
-    /// The maximum number of exemplars that a shard keeps for each tenant. It keeps the last ones.
+    /// The maximum number of exemplars that a shard keeps for each tenant. The shard keeps the newest exemplars.
     pub max_exemplars_per_shard: u64,
-    /// The maximum number of metric families whose metadata a shard keeps for each tenant. It keeps the first ones.
+    /// The maximum number of metric families whose metadata a shard keeps for each tenant. The shard keeps the families
+    /// that arrived first.
     pub max_metadata_per_shard: u64,
-    /// Labels of one series, `__name__` included.
+    /// The maximum number of labels of one series, including `__name__`.
     pub max_labels: u32,
-    /// Bytes of a label name.
+    /// The maximum length of a label name, in bytes.
     pub max_label_name_bytes: u32,
-    /// Bytes of a label value.
+    /// The maximum length of a label value, in bytes.
     pub max_label_value_bytes: u32,
-    /// Series of one tenant in the whole cluster; 0 is no limit.
+    /// The maximum number of series of one tenant in the whole cluster; 0 is no limit.
     pub max_series: u64,
     /// The maximum samples per second that one node accepts from one tenant; 0 is no limit.
     pub max_samples_per_second: u64,
@@ -107,9 +110,9 @@ pub(super) enum Lease {
 pub struct Tenants {
     /// Overrides by tenant and name of the limit, and the values under [`CLUSTER_KEY`].
     limits: BTreeMap<String, BTreeMap<String, u64>>,
-    /// The total granted to each shard that has reported its series.
+    /// The total quota that was granted to each shard that has reported its series.
     leases: Totals,
-    /// How often a limit of series changed.
+    /// The number of times that a series limit has changed.
     changes: u64,
     /// How much of `leases` the shards have returned. It is stored after the other fields, because earlier releases
     /// lack it.
@@ -216,7 +219,7 @@ impl Tenants {
             .filter(|tenant| !tenant.ends_with(INPUTS_SUFFIX) && *tenant != CLUSTER_KEY)
     }
 
-    /// The epoch of quotas that shards have to be in; 0 while no tenant's series are limited.
+    /// Returns the current epoch of quotas, which every shard has to adopt. It is 0 while no tenant has a series limit.
     pub fn quota_epoch(&self, all: &ClusterLimits) -> u64 {
         let own = |limits: &BTreeMap<String, u64>| limits.get("max_series").is_some_and(|max| *max > 0);
         if all.max_series > 0 || self.limits.values().any(own) {
@@ -247,12 +250,12 @@ impl Tenants {
         })
     }
 
-    /// All that was granted to a shard in this epoch.
+    /// Returns the total quota that was granted to a shard in this epoch.
     pub fn granted(&self, tenant: &str, shard: GroupId) -> u64 {
         total(&self.leases, tenant, shard)
     }
 
-    /// All that a shard is known to have returned in this epoch.
+    /// Returns the total quota that a shard is known to have returned in this epoch.
     pub fn returned(&self, tenant: &str, shard: GroupId) -> u64 {
         total(&self.returned, tenant, shard)
     }
@@ -262,8 +265,8 @@ impl Tenants {
         self.leases.keys().map(String::as_str)
     }
 
-    /// Voids all quotas by skipping many epochs. That also voids the quotas of shards that are ahead of this state, as
-    /// after a restore.
+    /// Voids all quotas by skipping many epochs. This also voids the quotas of shards whose epoch is later than this
+    /// state's, which can happen after a restore.
     pub(super) fn begin_distant_epoch(&mut self) {
         self.changes += 1 << 20;
         self.begin_epoch();
@@ -305,7 +308,7 @@ impl ClusterLimits {
         })
     }
 
-    /// Sets a limit to a value that was checked. Returns whether there is a field for it.
+    /// Sets a limit to a value that was already checked. Returns whether this struct has a field for the limit.
     fn set(&mut self, limit: &Limit, value: u64) -> bool {
         let small = u32::try_from(value).unwrap_or(u32::MAX);
         match limit.name {
@@ -389,7 +392,8 @@ fn own_series(tenants: &Tenants) -> BTreeMap<String, u64> {
 
 fn check(limit: &Limit, level: u32, tenant: Option<&str>, value: Option<u64>) -> Result<(), LimitError> {
     let name = limit.name;
-    // Nodes of an earlier release refuse the name, and all replicas must come to the same state.
+    // Refuse a limit that is newer than the format level. Nodes of an earlier release would refuse its name, and all
+    // replicas must reach the same state.
     if level < limit.level {
         return Err(LimitError::NeedsLevel(name));
     }
@@ -489,8 +493,8 @@ pub(super) fn lease(
     let left = limit.saturating_sub(tenants.leased(&tenant));
     let mut step = limit / (UNUSED_SHARE * shards.len() as u64);
     if level >= level::ACTIVE_SERIES {
-        // The step shrinks near the limit. Otherwise shards would take the last step from each other for every new
-        // series.
+        // The step shrinks near the limit. Otherwise one shard would hold all of the remaining quota, which would have
+        // to move between shards for every new series.
         step = step.min(left / (2 * shards.len() as u64));
     }
     series = series.saturating_add(wanted.max(step).min(left));

@@ -154,7 +154,7 @@ fn quotas_never_exceed_the_limit_and_little_lies_unused() {
         }
     }
     assert_eq!(held.iter().sum::<u64>(), 10_000);
-    // A shard has at most one step that it does not use, and all shards together 2.5 %.
+    // A shard holds at most one step of unused quota, and all shards together hold at most 2.5 % of the limit.
     const { assert!(3 * (10_000 / (UNUSED_SHARE * 3)) <= 250) };
 }
 
@@ -210,7 +210,7 @@ fn a_changed_limit_begins_anew() {
     assert_eq!(ask(&mut cluster, 1, 100, 5), Reply::LeaseAwaits(vec![2, 3]));
     set(&mut cluster, Some("t"), "max_series", Some(0)).unwrap();
     assert_eq!(cluster.tenants.quota_epoch(&cluster.limits), 0);
-    // Another tenant's limit puts this one into an epoch as well, without a limit of its own.
+    // Setting another tenant's limit also begins an epoch for this tenant, which has no limit of its own.
     set(&mut cluster, Some("u"), "max_series", Some(5)).unwrap();
     assert_eq!(ask(&mut cluster, 1, 100, 5), Reply::Leased(u64::MAX));
 }

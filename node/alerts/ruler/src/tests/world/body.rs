@@ -222,7 +222,7 @@ impl RuleQueries for Body {
                     let of_tick = writes.filter(|write| write.time_ms == query.time_ms);
                     of_tick.map(|write| format!("sees {}", write.samples)).collect()
                 }
-                // A number stands for that many series.
+                // A query that is a number N returns N series.
                 count => (0..count.parse().unwrap_or(0))
                     .map(|at: u32| at.to_string())
                     .collect(),

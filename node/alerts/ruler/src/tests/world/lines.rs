@@ -1,4 +1,4 @@
-//! The simulated stored lines, as one node sees them. Words in a query decide what it finds.
+//! The simulated stored lines, as one node sees them. Keywords in a query decide which lines the query finds.
 
 use quorate_api::{Caller, ReadOptions};
 use quorate_line::Entry;

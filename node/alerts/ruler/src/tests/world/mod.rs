@@ -1,4 +1,4 @@
-//! Three nodes, their log and their surroundings.
+//! The simulation, called a world: three nodes, their Raft log and their environment.
 
 mod body;
 mod lines;
@@ -36,18 +36,18 @@ use crate::rows::Formats;
 use crate::{RULES_TABLE, Ruler, RulerOptions};
 
 const NODES: usize = 3;
-/// A leader fails within this many steps after the last one has recovered.
+/// The maximum number of steps between the recovery of one leader and the failure of the next.
 const MAX_STEPS: u32 = 150;
 /// The time at which a world begins. It is divisible by every interval.
 pub(super) const BEGIN_MS: i64 = 1_800_000_000_000;
 const INTERVAL_MS: i64 = 15_000;
-/// Each instance is down for a part of each period.
+/// The length of the period in which outages repeat. Each instance is down for a part of each period.
 pub(super) const PERIOD_MS: i64 = 240_000;
 pub(super) const DOWN_MS: i64 = 90_000;
 const NO_LEADER_MS: u64 = 30_000;
 pub(super) const INSTANCES: i64 = 4;
 
-/// The number of alerts of a second tenant that begin at once. Their change takes several log entries.
+/// The number of alerts in a storm, which all begin at once in a second tenant. Storing them takes several log entries.
 const STORM: usize = 150;
 const MAX_ENTRY_BYTES: usize = 8 << 10;
 
@@ -58,7 +58,7 @@ route: {receiver: phone, group_by: [instance], group_wait: 0s, group_interval: 5
 receivers: [{name: phone, webhook_configs: [{url: 'http://phone.test'}]}]
 ";
 
-/// What the receiver got.
+/// A notification that the receiver got.
 #[derive(Debug, Clone)]
 pub(super) struct Delivery {
     pub(super) id: String,
@@ -69,13 +69,13 @@ pub(super) struct Delivery {
     /// When the node began to send the notification.
     pub(super) began_ms: i64,
     pub(super) at_ms: i64,
-    /// The receiver's answer was lost.
+    /// Whether the receiver's response was lost.
     pub(super) is_unanswered: bool,
     /// For each alert, its instance, its start, and whether it is resolved.
     pub(super) alerts: Vec<(String, String, bool)>,
 }
 
-/// A write of `ALERTS` that storage has taken.
+/// A write of `ALERTS` that storage has accepted.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct AlertsWrite {
     /// When the node began to write.
@@ -93,7 +93,7 @@ enum Health {
     CutOff,
 }
 
-/// What goes wrong.
+/// The faults that occur in a simulation.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Trouble {
     /// Leaders are killed, paused and cut off; elections and receivers are slow at times.
@@ -102,7 +102,7 @@ pub(super) enum Trouble {
     Kills,
 }
 
-/// What becomes of samples that rules write.
+/// How the simulated storage treats the samples that rules write.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Storage {
     Well,
@@ -119,7 +119,7 @@ pub(super) struct Setting {
     pub(super) storage: Storage,
     pub(super) formats: Formats,
     pub(super) has_storm: bool,
-    /// Whether an election takes [`NO_LEADER_MS`], once in a period at most.
+    /// Whether some elections take [`NO_LEADER_MS`]. At most one election in each period does.
     pub(super) has_long_elections: bool,
     /// How long the receiver takes to answer.
     pub(super) respond_after_ms: u64,
@@ -158,9 +158,9 @@ struct State {
     term: u64,
     elected: watch::Sender<Election>,
     dice: StdRng,
-    /// Steps of the leader until it fails.
+    /// The number of steps that the leader takes before it fails.
     steps_left: u32,
-    /// No leader fails any more.
+    /// Whether leaders have stopped failing.
     is_calm: bool,
     /// The node that will be paused as soon as a call reaches it.
     paused_by_call: Option<usize>,
@@ -270,7 +270,8 @@ impl World {
         self.state.lock().steps_left = 20;
         let began = Instant::now();
         let mut failed = 0;
-        // A storm uses up the steps of many leaders.
+        // Run for at least two periods, because a storm takes enough steps to cause many leader failures in a short
+        // time.
         while failed < failures || began.elapsed().as_millis() < u128::from(2 * PERIOD_MS.unsigned_abs()) {
             sleep(Duration::from_secs(1)).await;
             failed = self.state.lock().failures.len();
@@ -279,7 +280,8 @@ impl World {
         sleep(Duration::from_secs(120)).await;
     }
 
-    /// Makes the leader fail within the given number of steps, unless the previously failed leader has yet to recover.
+    /// Makes the leader fail within the given number of steps. Does nothing while the leader that failed before is
+    /// still recovering.
     pub(super) fn fail_within(&self, steps: u32) {
         let mut state = self.state.lock();
         if state.steps_left < MAX_STEPS {
@@ -295,7 +297,7 @@ impl World {
         CLOCK_ERROR_MS.set(error_ms);
     }
 
-    /// Runs `story` in a world whose leaders fail only when the story says so.
+    /// Runs the test scenario `story` in a world whose leaders fail only when the scenario makes them fail.
     pub(super) fn with(seed: u64, setting: Setting, story: impl AsyncFnOnce(&World)) -> World {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
@@ -374,7 +376,7 @@ impl World {
         ruler.call(Message::Request { tenant, request }).await
     }
 
-    /// Sends a request of the default tenant to a node that runs now. The node may fail before it responds.
+    /// Sends a request of the default tenant to a node that is currently running. The node may fail before it responds.
     pub(super) async fn message_to_any_node(&self, request: RulerRequest) -> Result<RulerResponse, ApiError> {
         let (ruler, _) = {
             let mut state = self.state.lock();
@@ -439,7 +441,7 @@ impl World {
         self.state.lock().nodes[leader].health.send_replace(Health::Well);
     }
 
-    /// Pauses the leader for good, when the next call of another node has reached it.
+    /// Pauses the leader for good, as soon as the next call from another node reaches it.
     pub(super) async fn pause_leader_at_next_call(&self) {
         let leader = self.state.lock().leader.unwrap();
         self.state.lock().paused_by_call = Some(leader);
@@ -484,7 +486,7 @@ impl World {
         running.cycle().nth(choice).unwrap().0.clone()
     }
 
-    /// Begins or ends the failures of leaders.
+    /// Turns the failures of leaders on or off.
     pub(super) fn let_leaders_fail(&self, may_fail: bool) {
         let mut state = self.state.lock();
         state.is_calm = !may_fail;
@@ -520,7 +522,7 @@ impl World {
 
     /// Returns the instance and the start of each alert that must have begun and ended.
     pub(super) fn outages(&self) -> Vec<(String, i64)> {
-        // A minute is enough for a notification.
+        // Outages in the last minute are left out, because a notification may take up to a minute.
         let notified_until_ms = self.state.lock().ended_at_ms - 60_000;
         let mut outages = Vec::new();
         // The phase of a group follows from its name. The expected start of an alert is the group's first tick in the
@@ -541,7 +543,7 @@ impl World {
         outages
     }
 
-    /// Starts a node with what it has on its disk and what the log has for it.
+    /// Starts a node from the state on its disk and the entries in the log.
     fn start(&self, node: usize) {
         let mut state = self.state.lock();
         let body = Body {
@@ -594,7 +596,7 @@ impl World {
         state.learn(leader);
     }
 
-    /// Makes the leader fail, elects another, and lets the first recover.
+    /// Makes the leader fail, elects another leader, and lets the failed node recover.
     fn fail(&self, node: usize) {
         let world = self.clone();
         let (what, election, recovery) = {
@@ -668,7 +670,7 @@ impl State {
         self.nodes[node].lead_term.send_replace(lead_term);
     }
 
-    /// Lets a node continue. One that was paused may lead again before it learns that another did.
+    /// Lets a node continue. A node that was paused may act as the leader again until it learns that it was replaced.
     fn recover(&mut self, node: usize, was_paused: bool) {
         if was_paused && self.dice.random() {
             let other = self.leader;
