@@ -12,7 +12,7 @@ use quorate_proto::ErrorCode;
 use tokio::time::Instant;
 
 /// The pauses between two attempts. They have no jitter, which keeps simulations repeatable. Jitter isn't needed,
-/// because the retries add no load: the leader would have received these requests anyway.
+/// because a new leader gets only the requests that it would have received anyway.
 const PAUSES: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
 /// How long a request is retried while the leader refuses writes. Such a leader hands its leadership over within this
 /// time.

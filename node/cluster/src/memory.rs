@@ -22,8 +22,8 @@ const AMPLE_BYTES: u64 = 2 << 30;
 /// The percentage of the budget below which writes are accepted again. It is below 100 so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
 /// The percentage of the budget above which a node's replicas also stop storing the entries that their leaders send.
-/// This amount plus the memory of queries is still less than twice the budget, which by default is the machine's
-/// memory.
+/// This amount plus the memory of queries is still less than twice the budget, so it fits in the machine's memory: the
+/// default budget is half of that memory.
 const EXHAUSTED_PERCENT: u64 = 125;
 /// From this share of the budget on, shards are flushed early.
 const RELIEVE_PERCENT: u64 = 80;

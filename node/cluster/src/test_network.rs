@@ -44,7 +44,7 @@ impl TestNetwork {
         log
     }
 
-    /// Cuts off exactly these nodes. From now on they neither send nor receive, and all other nodes do.
+    /// Sets the nodes that are cut off, replacing any earlier set. These nodes neither send nor receive from now on.
     pub(crate) fn cut_off(&self, nodes: impl IntoIterator<Item = u64>) {
         *self.cut_off.lock() = nodes.into_iter().collect();
     }

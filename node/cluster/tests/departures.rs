@@ -83,7 +83,7 @@ fn cluster(own: &NodeInfo, meta: ReplicaId, initial_replica: ReplicaId) -> Clust
     }
 }
 
-/// Carries messages between replicas of one node.
+/// A network that carries messages between the replicas on one node.
 #[derive(Default)]
 struct Loopback(OnceLock<Weak<quorate_raft_log::RaftLog>>);
 
@@ -234,7 +234,8 @@ impl Node {
 
     /// Makes the supervisor check all replicas now. It would do so by itself, but later.
     async fn look(&self) {
-        // The second check begins only when the first is over.
+        // Trigger two checks. The second begins only when the first is over, so its beginning proves that a whole check
+        // has run.
         for _ in 0..2 {
             let before = self.view.get();
             self.states.send_modify(|_| {});
@@ -265,7 +266,7 @@ impl Node {
         self.look_until("open", || self.log.group(SHARD, replica).is_ok())
             .await;
         let group = self.log.group(SHARD, replica).unwrap();
-        // Members can't be changed before the first ones are committed.
+        // Wait for a commit too, because the membership can't be changed until the initial membership is committed.
         let leads = group.wait_for("a leader", LIMIT, |s| {
             s.leader == Some(replica) && s.committed.is_some()
         });
@@ -353,7 +354,7 @@ async fn a_restart_goes_on_where_a_replica_was_leaving() {
     drop(node.leader(1_000).await);
     node.close().await;
 
-    // The group needs the old replica, although the meta state has another.
+    // The group still needs the old replica, although the meta state names another replica.
     let node = Node::open(dir.path(), 1_001).await;
     replace(node.leader(1_000).await).await;
     node.close().await;

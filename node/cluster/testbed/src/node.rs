@@ -135,8 +135,8 @@ impl Node {
             let view = host.view.clone();
             let replicas = host.replicas.clone();
             let reconciler = Reconciler::new(view, peers.clone(), gate, replicas, meta.clone());
-            // Only `keep_groups` runs. Nothing compares clocks here, so the full reconciler would give every leadership
-            // away.
+            // Only `keep_groups` runs. The testbed doesn't compare clocks, so the full reconciler would consider every
+            // node unfit and give every leadership away.
             tasks.spawn(Arc::new(reconciler).keep_groups());
         }
         Node {
@@ -166,7 +166,7 @@ impl Node {
         self.peers.own()
     }
 
-    /// Has `handler` answer the requests of other nodes from now on.
+    /// Registers `handler` to answer the requests of other nodes from now on.
     pub fn serve(&self, handler: Arc<dyn GroupHandler>) {
         self.serve_all(vec![handler]);
     }
@@ -208,7 +208,7 @@ impl Drop for Node {
     }
 }
 
-/// Timeouts with which a loaded machine causes no elections.
+/// Returns timeouts that are long enough that a loaded machine causes no elections.
 fn patient() -> GroupConfig {
     GroupConfig {
         heartbeat_interval_ms: 500,

@@ -126,7 +126,7 @@ impl Testbed {
         leader.unwrap().0
     }
 
-    /// The node that leads `group`, one that follows, and one without a replica.
+    /// Returns three nodes: the leader of `group`, a follower, and a node without a replica of the group.
     pub async fn roles(&self, group: GroupId) -> [&Node; 3] {
         let leader = self.leader(group).await;
         let placed = leader.placement(group).unwrap();
@@ -214,7 +214,7 @@ impl Testbed {
     /// Waits until `group` has no move, and its members match its placement. In a stepped testbed, it takes the steps
     /// itself.
     pub async fn settle(&self, group: GroupId) {
-        /// More than any move needs, also if some are repeated after a fault.
+        /// The limit is higher than any move needs, even if some steps are repeated after a fault.
         const MAX_STEPS: usize = 20;
         for _ in (0..MAX_STEPS).filter(|_| self.layout.is_stepped) {
             self.advance(group).await;

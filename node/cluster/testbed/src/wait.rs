@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-/// Long enough for a loaded machine. Conditions end waits, and this only ends a test that fails.
+/// The timeout of waits, long enough for a loaded machine. A wait normally ends with its condition, so only a failing
+/// test reaches this timeout.
 pub const LIMIT: Duration = Duration::from_secs(60);
 
 /// Waits until `condition` holds, and panics with `what` after [`LIMIT`].

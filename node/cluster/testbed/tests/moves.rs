@@ -51,7 +51,7 @@ impl GroupRequest for Put {
     }
 }
 
-/// Takes writes on one node.
+/// Accepts writes on one node.
 struct Frontend {
     leaders: Arc<Leaders>,
     client: GroupClient,
@@ -233,8 +233,8 @@ async fn kill_at_each_step(victim: Victim) {
     let mut cluster = Cluster::start(4, 3, true).await;
     for steps in 0..STEPS {
         let [leader, follower, target] = cluster.roles().await;
-        // To kill the group's leader, the follower is moved. Killing a leader that leaves is covered by
-        // `Victim::Source`.
+        // If the victim is the group's leader, the follower's replica is the one that moves. `Victim::Source` covers
+        // killing a leader whose own replica moves.
         let source = if victim == Victim::GroupLeader {
             follower
         } else {
@@ -337,7 +337,7 @@ async fn a_cancelled_replica_is_erased_whether_or_not_it_was_a_member() {
     cluster.stop().await;
 }
 
-/// Steps a move that can't go forward until it is reverted.
+/// Takes the steps of a move that can't go forward, until the move is reverted. Returns how long that took.
 async fn time_to_revert(mut reconciler: MembershipReconciler<NodeContext>) -> Duration {
     let began = Instant::now();
     while !matches!(reconciler.step().await, Ok(StepOutcome::Advanced)) {
@@ -357,7 +357,7 @@ async fn lose_the_promoted_target(copies: u32) {
     let node = cluster.bed.node(leader);
     while node.placement(GROUP).unwrap().leaving().is_empty() {
         cluster.bed.advance(GROUP).await;
-        // A command returns when all views are up to date.
+        // This command also serves as a barrier, because `command` returns only when all views are up to date.
         let set = Command::Members(MemberCommand::Set(vec![SettingChange::new(
             &REPLACE_AFTER,
             1_000,
@@ -415,7 +415,7 @@ async fn the_time_that_a_voter_was_behind_before_a_move_does_not_count() {
     let placement = || cluster.bed.node(id).placement(GROUP).unwrap();
     while placement().leaving().is_empty() {
         cluster.bed.advance(GROUP).await;
-        // A command returns when all views are up to date.
+        // This command also serves as a barrier, because `command` returns only when all views are up to date.
         assert_eq!(cluster.bed.command(&set).await, Reply::Done);
     }
     cluster.kill(staying).await;
@@ -521,8 +521,8 @@ async fn a_change_that_was_decided_for_an_earlier_membership_is_refused() {
     cluster.stop().await;
 }
 
-/// A leader steps down permanently when it offers its leadership. If it is the only voter by then, nobody is ever
-/// elected again.
+/// A leader steps down permanently when it offers its leadership to another replica. If the leader is the only voter by
+/// then, no leader is ever elected again.
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_not_offered_to_a_replica_that_is_losing_its_vote() {
     let cluster = Cluster::start(3, 2, true).await;

@@ -112,7 +112,7 @@ struct Shared {
     applied: Mutex<Count>,
     /// The stored count. It is locked while the row is written, so that an older state never replaces a newer one.
     durable: Mutex<Count>,
-    /// Shows the test whether a replica got its value from the log.
+    /// The number of applied commands. It shows the test whether a replica got its value from the log.
     applied_commands: Mutex<u64>,
 }
 
@@ -209,7 +209,7 @@ impl SnapshotWriter for Incoming {
     }
 }
 
-/// Adds an amount, and is answered with the index of its entry.
+/// A request that adds an amount. The response is the index of its entry.
 struct Add(u8);
 
 impl GroupRequest for Add {

@@ -22,11 +22,11 @@ use crate::guard::is_guarded;
 
 /// How long a new connection may take until it is secured.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The maximum number of secured connections that wait to be served.
+/// The maximum number of connections that have finished their TLS handshake and wait to be served.
 const READY: usize = 16;
 
-/// Returns an endless stream of the connections of `port`. It yields no errors, because tonic would retry at once, and
-/// forever if no file descriptors are left.
+/// Returns an endless stream of the connections of `port`. The stream yields no errors, because tonic would retry at
+/// once after each error, and would spin forever if no file descriptors are left.
 pub(super) fn incoming(port: GrpcPort) -> impl Stream<Item = io::Result<Io>> {
     let (ready, connections) = mpsc::channel(READY);
     tokio::spawn(async move {
@@ -73,7 +73,7 @@ pub(super) fn incoming(port: GrpcPort) -> impl Stream<Item = io::Result<Io>> {
     })
 }
 
-/// A connection. It ends when it has to make room for others.
+/// A connection. It ends when it is evicted to make room for other connections.
 pub(super) struct Io {
     socket: Socket,
     closing: Pin<Box<WaitForCancellationFutureOwned>>,
@@ -140,7 +140,7 @@ impl AsyncWrite for Io {
     }
 }
 
-/// Distinguishes busy connections from idle ones, and turns clients away while all are busy.
+/// A layer that distinguishes busy connections from idle ones, and refuses clients while all connections are busy.
 #[derive(Clone, Copy)]
 pub(super) struct ConnectionLimit;
 
@@ -204,7 +204,7 @@ fn kind(path: &str) -> ClientKind {
     {
         ClientKind::Client
     } else {
-        // Health checks, `quorate cluster`, and nodes that join.
+        // The remaining methods serve health checks, `quorate cluster`, and nodes that join.
         ClientKind::Operator
     }
 }

@@ -35,8 +35,8 @@ async fn open(tls: Arc<Tls>, dial: Dial) -> io::Result<TokioIo<Routed>> {
             None => tls.dial(dial.node, &dial.address).await,
         }
     };
-    // The endpoint's own timeout is longer than this one. If it fired first, it would drop this future before the
-    // failure is reported.
+    // The endpoint's own timeout is longer than this one. If the endpoint's timeout fired first, it would drop this
+    // future before the failure is reported.
     let opening = tokio::time::timeout(CONNECT_TIMEOUT, opening);
     let opened = dial
         .closed

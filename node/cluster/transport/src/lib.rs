@@ -1,5 +1,6 @@
-//! The gRPC port of a node: its connections, who may call what, and Raft's messages. Every sample passes here several
-//! times. So this code is in its own crate, which is optimised separately from the services that a node adds.
+//! The gRPC port of a node: its connections, who may call what, and Raft's messages. Every sample passes through this
+//! code several times. So the code is in its own crate, which is optimised separately from the services that a node
+//! adds.
 
 mod connections;
 mod dial;
@@ -29,15 +30,15 @@ pub use relay::{MAX_TUNNELS, RelayService};
 
 /// How long a stopping server waits for open connections.
 const DRAIN: Duration = Duration::from_millis(200);
-/// A client that is idle for this long gets a ping, which wakes both sides.
+/// The idle time after which a client gets an HTTP/2 ping. Each ping wakes both sides.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 /// The number of calls that a client may cancel before this node has accepted them. Beyond that, h2 closes the
 /// connection. Timeouts at a paused node would reach h2's default of 20, and closing the connection would end the Raft
 /// streams too.
 const MAX_CANCELLED_CALLS: usize = 1_024;
 
-/// The access control in front of all services. It is boxed, because a type parameter would compile the server in the
-/// caller's crate, with that crate's optimisation.
+/// The access control in front of all services. It is boxed, because with a type parameter the server would be compiled
+/// in the caller's crate, at that crate's optimisation level.
 pub type AdmissionLayer = BoxCloneServiceLayer<Routes, Request<Body>, Response<Body>, !>;
 
 /// Serves Raft and the other `services` on `port` until cancelled.

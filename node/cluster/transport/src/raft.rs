@@ -169,14 +169,14 @@ impl Appends {
                 true,
                 String::new(),
             )]));
-        // When the peer is gone, nobody takes the responses.
+        // The send fails if the peer is gone, and then nobody needs the responses.
         let _ = self.join.send(frames.boxed());
         self.open.insert(stream, requests.clone());
         requests
     }
 }
 
-/// Serves a peer's control messages, each as soon as it can be.
+/// Serves a peer's control messages concurrently, and yields each response as soon as it is ready.
 pub struct ControlResponses {
     log: RaftLog,
     requests: Streaming<ControlRequests>,

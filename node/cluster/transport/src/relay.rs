@@ -18,9 +18,10 @@ use tokio::sync::Semaphore;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Request, Response, Status, Streaming};
 
-/// The maximum number of tunnels that a node relays at a time. A broken link takes up to eight each way.
+/// The maximum number of tunnels that a node relays at a time. One broken link needs up to eight tunnels in each
+/// direction.
 pub const MAX_TUNNELS: usize = 128;
-/// The most bytes in a frame, and in the buffer at the near end of a tunnel.
+/// The maximum size of a frame, and the size of the buffer at the caller's end of a tunnel.
 const BUFFER_BYTES: usize = MAX_FRAME_BYTES as usize;
 
 /// Opens a tunnel to `node`. It lasts until either side closes it.
@@ -49,18 +50,18 @@ fn frames_of(reader: impl AsyncRead + Send + Unpin + 'static) -> impl Stream<Ite
     })
 }
 
-/// Copies frames to `writer`, and closes that when they end or fail.
+/// Copies frames to `writer`, and closes the writer when the frames end or fail.
 async fn write_frames(mut frames: Streaming<TunnelFrame>, mut writer: impl AsyncWrite + Unpin) {
     while let Ok(Some(frame)) = frames.message().await {
         if writer.write_all(&frame.data).await.is_err() {
             break;
         }
     }
-    // The other side may have closed it already.
+    // An error is ignored, because the other side may have closed the connection already.
     let _ = writer.shutdown().await;
 }
 
-/// Relays for the other members.
+/// The service that relays connections for the other members.
 pub struct RelayService {
     peers: Arc<Peers>,
     /// `None` if this node relays nothing.
@@ -68,7 +69,7 @@ pub struct RelayService {
 }
 
 impl RelayService {
-    /// A service that refuses all tunnels unless it `is_enabled`.
+    /// Creates the service. It refuses all tunnels unless `is_enabled` is set.
     pub fn new(peers: Arc<Peers>, is_enabled: bool) -> RelayService {
         let tunnels = is_enabled.then(|| Arc::new(Semaphore::new(MAX_TUNNELS)));
         RelayService { peers, tunnels }
@@ -104,7 +105,7 @@ impl Relay for RelayService {
             Status::unavailable(format!("node {own} can't connect to node {to}: {error}"))
         })?;
         let (reader, writer) = connection.into_split();
-        // The tunnel ends with either direction, because a frozen target would never close its own.
+        // The tunnel ends as soon as either direction ends, because a frozen target would never close its direction.
         let copying = AbortOnDropHandle::new(tokio::spawn(write_frames(frames, writer)));
         let frames = frames_of(reader).take_until(copying).map(move |frame| {
             let _while_it_lasts = &permit;

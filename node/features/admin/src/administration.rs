@@ -82,7 +82,7 @@ impl Administration {
         if let Some(group) = self.local_group(id) {
             let status = group.status();
             response.term = status.term;
-            // Raft goes on naming the last leader after the majority is gone.
+            // Report no leader without a quorum. Raft would go on naming the last leader after the majority is gone.
             let leader = status.leader.filter(|_| group.quorum_lost().is_none());
             response.leader_node = leader.and_then(|leader| view.node_of(id, leader));
             response.last_log_index = status.last_log.unwrap_or(0);
@@ -90,7 +90,8 @@ impl Administration {
             response.applied_index = status.applied.map_or(0, |p| p.index);
             response.flushed_index = status.snapshot.map_or(0, |p| p.index);
             response.state = format!("{:?}", status.role).to_lowercase();
-            // While members change there are two sets of voters, and a replica in only one doesn't count yet.
+            // During a membership change there are two sets of voters. A replica counts as a voter only if it is in
+            // both.
             let sets = status.voters;
             for replica in &mut response.replicas {
                 replica.voter = !sets.is_empty() && sets.iter().all(|set| set.contains(&replica.replica));
@@ -158,7 +159,7 @@ impl Administration {
         let mut open = self.replicas.with_successors();
         open.dedup_by_key(|replica| replica.id());
         open.retain(|replica| is_wanted(replica.id()));
-        // Clients detect a missing replica from the cluster's status, but the status doesn't list all groups. For the
+        // For the groups that the cluster's status lists, clients detect a missing replica from that status. For all
         // other groups, a missing replica is an error here.
         let view = self.view.get();
         let own = self.peers.own();
@@ -185,8 +186,8 @@ impl Administration {
         for replica in open {
             let group = replica.id();
             let waiting = Arc::downgrade(&waiting);
-            // Known damage is reported at once. A client would retry after the error of a failed read, and each attempt
-            // can take long.
+            // Known damage is reported at once, without a read. A failed read would make the client retry, and each
+            // attempt can take long.
             if let Some(damage) = self
                 .replicas
                 .damage(group, replica.replica())

@@ -10,7 +10,7 @@ use quorate_storage::{self as storage, Shard, Sizes, StorageError};
 
 /// For churn, a series counts as ended once its newest sample is this old, measured by the time of its shard's log.
 const ENDED_MS: i64 = 60 * 60 * 1000;
-/// How far back churn is looked for.
+/// How far back the search for churn goes.
 const CHURN_MS: i64 = 24 * 60 * 60 * 1000;
 /// The maximum bytes of chunks that are read from all shards together. The newest block of each shard is always read.
 const CHUNK_BYTES_MAX: u64 = 256 << 20;
@@ -66,7 +66,8 @@ pub(super) fn cardinality(
 fn counted(shards: &[Arc<Shard>], tenant: &str) -> storage::Cardinality {
     let mut sum = storage::Cardinality::default();
     for shard in shards {
-        // The limits count a series as active from the start of the previous activity span, so this count does too.
+        // The limits count a series as active if it has had a sample since the start of the previous span of activity.
+        // This count uses the same rule.
         let span = shard.now_ms().div_euclid(storage::ACTIVITY_SPAN_MS);
         let since_ms = (span - 1).saturating_mul(storage::ACTIVITY_SPAN_MS);
         sum.add(shard, tenant, since_ms);

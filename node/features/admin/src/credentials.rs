@@ -37,7 +37,7 @@ pub struct Credentials {
     pub audit: Audit,
     /// The requests that this node has refused.
     pub refusals: Arc<Refusals>,
-    /// Whether an administrator gets in without a token: by a certificate, a sign-in or a declared credential.
+    /// Whether an administrator can authenticate without a token: by a certificate, a sign-in or a declared credential.
     pub has_other_logins: bool,
 }
 
@@ -299,8 +299,8 @@ pub async fn follow_tokens(
             let before: Arc<Access> = last.replace(current.clone()).unwrap_or_default();
             has_changed |= (before.tokens(), before.users()) != (current.tokens(), current.users());
         }
-        // After a crash, the state on disk applies until there is a leader. It is flushed now, so that it holds no
-        // revoked credential.
+        // Flush the meta state now, so that the state on disk holds no revoked credential. After a crash, that state
+        // applies until there is a leader.
         if has_changed {
             flush_meta(&meta).await;
         }

@@ -21,7 +21,7 @@ const LIFETIME_MS: i64 = 60 * 60 * 1_000;
 /// How many addresses an invitation names.
 const MAX_ADDRESSES: usize = 3;
 const MAX_ZONE_BYTES: usize = 253;
-/// How long this node's replica of the meta group may take to be up to date.
+/// The timeout for this node's replica of the meta group to catch up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The admission of nodes to this node's cluster.
@@ -112,7 +112,8 @@ impl Invitations {
         }
     }
 
-    /// Fails if the members and a node on `host` couldn't reach each other. Returns whether they use loopback.
+    /// Fails if the members and a node on `host` couldn't reach each other. Returns whether they use loopback
+    /// addresses.
     fn check_host(&self, host: &str) -> Result<bool, ApiError> {
         let address = if host.contains(':') {
             format!("[{host}]:1")
@@ -152,7 +153,8 @@ impl Invitations {
         }
     }
 
-    /// The addresses of nodes that respond, and can sign a certificate if one is needed.
+    /// Returns the addresses of the nodes that respond. If the new node needs a certificate, only nodes that can sign
+    /// one are included.
     fn addresses(&self) -> Result<Vec<String>, ApiError> {
         let peers = &self.audit.peers;
         let admits = |node: &NodeInfo| {
@@ -180,8 +182,8 @@ impl Invitations {
             self.authority_dir()?;
         }
         self.catch_up().await?;
-        // Anybody may send this request, so it is checked first, and only one that will be admitted reaches the Raft
-        // log.
+        // Anybody may send this request. So it is checked here first, and only a request that will succeed reaches the
+        // Raft log.
         let checked = self.check(&admit).inspect_err(|error| {
             self.tls
                 .refusals()
@@ -239,12 +241,12 @@ impl Invitations {
         Ok(response)
     }
 
-    /// Signs a new certificate for the key of a member's present one.
+    /// Signs a new certificate for the key in a member's current certificate.
     pub async fn renew(&self, node: u64, certificate: &[u8]) -> Result<RenewResponse, ApiError> {
         self.authority_dir()?;
         let renewable = self.tls.renewable(node, certificate, SystemClock.now_ms());
         let renewable = renewable.map_err(|error| refused(describe(error)))?;
-        // This node may not have applied the member's removal yet.
+        // Catch up first, because the member may have been removed by a change that this node hasn't applied yet.
         self.catch_up().await?;
         let member = self
             .audit
@@ -407,7 +409,7 @@ impl Invitations {
         work: impl FnOnce(&mut Authority, &Path) -> Result<T, String> + Send + 'static,
     ) -> Result<T, ApiError> {
         let folder = self.authority_dir()?.clone().lock_owned().await;
-        // It is read each time, because `quorate cert` may have changed it.
+        // The authority is read from disk each time, because `quorate cert` may have changed it.
         let done = tokio::task::spawn_blocking(move || {
             work(&mut Authority::open(&folder).map_err(describe)?, &folder)
         });

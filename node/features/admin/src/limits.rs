@@ -37,7 +37,8 @@ pub(super) fn in_force(view: &View, tenant: Option<&str>) -> LimitsInForce {
     }
 }
 
-/// Refuses a local retention that can't work. The meta group can't decide that, because it depends on the configuration.
+/// Refuses a local retention that can't work. The meta group can't make this check, because the result depends on the
+/// node's configuration.
 pub(super) fn check_local_retentions(wanted: &LimitChanges, backups: &dyn BackupApi) -> Result<(), ApiError> {
     // The changes for a single tenant aren't checked here, because the meta group refuses a tenant's local retention.
     for (name, value) in wanted.changes.iter().filter(|_| wanted.tenant.is_none()) {
@@ -93,7 +94,8 @@ fn retention_ms(view: &View, tenant: Option<&str>) -> u64 {
     own.copied().unwrap_or(view.limits.retention_ms)
 }
 
-/// Logs the warning that the command line prints for a changed retention, for callers that use gRPC directly.
+/// Logs the warning about a changed retention. The command line prints the same warning, but callers that use gRPC
+/// directly wouldn't see it otherwise.
 fn warn_of_retention(view: &View, wanted: &LimitChanges, before_ms: u64) {
     let Some((_, Some(wanted_ms))) = wanted.changes.iter().rfind(|(name, _)| name == RETENTION.name) else {
         return;
@@ -114,8 +116,8 @@ fn warn_of_retention(view: &View, wanted: &LimitChanges, before_ms: u64) {
     }
 }
 
-/// Logs the warnings that the command line prints for the local retentions that a change affects, for callers that use
-/// gRPC directly.
+/// Logs the warnings about the local retentions that a change affects. The command line prints the same warnings, but
+/// callers that use gRPC directly wouldn't see them otherwise.
 fn warn_of_local_retentions(view: &View, wanted: &LimitChanges) {
     for local in local_retention::ALL {
         if wanted.tenant.is_none() && wanted.changes.iter().any(|(name, _)| local.depends_on(name)) {
@@ -133,7 +135,7 @@ pub async fn warn_of_unused_limits(
     configured: LimitsConfig,
     origins: BTreeMap<String, Origin>,
 ) {
-    // Until this node is ready, it may have missed a change.
+    // Wait until this node is ready, because its view may lack a change of limits until then.
     while !readiness.pending().is_empty() {
         next_tick(Duration::from_millis(200)).await;
     }

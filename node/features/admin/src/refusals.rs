@@ -9,7 +9,7 @@ use quorate_cluster::{Peers, Purpose};
 use quorate_proto::internal::{Refusal, RefusalsRequest, RefusalsResponse};
 use tonic::Code;
 
-/// How long the others may take to respond.
+/// How long the other nodes may take to respond.
 const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn of_all(peers: &Peers, own: &Refusals) -> Vec<RefusedBy> {

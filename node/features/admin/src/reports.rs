@@ -18,7 +18,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Mutex;
 use tonic::{Code, Status};
 
-/// How long the others may take to respond.
+/// How long the other nodes may take to respond.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the gathered reports are cached, because many clients may ask at once.
 const FRESH: Duration = Duration::from_secs(1);
@@ -62,7 +62,7 @@ impl Reports {
                 stat.f_bavail.saturating_mul(stat.f_frsize),
                 stat.f_blocks.saturating_mul(stat.f_frsize),
             ),
-            // The disk monitor logs why.
+            // The error is ignored here, because the disk monitor logs it.
             Err(_) => (0, 0),
         };
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
@@ -112,7 +112,8 @@ impl Reports {
 
     /// The reports of all nodes, at most [`FRESH`] old.
     pub(crate) async fn all(&self) -> ByNode {
-        // Callers that arrive while the peers are asked wait for the same responses.
+        // The lock is held while the peers are asked, so that callers that arrive meanwhile wait for the same
+        // responses.
         let mut last = self.last.lock().await;
         if let Some((_, known)) = last.as_ref().filter(|(at, _)| at.elapsed() < FRESH) {
             return known.clone();
@@ -153,7 +154,7 @@ fn describe_failure(status: &Status) -> NoReport {
     NoReport::Failed(match status.code() {
         Code::Unimplemented => return NoReport::OlderVersion,
         Code::DeadlineExceeded | Code::Cancelled => format!("no response within {REPORT_TIMEOUT:?}"),
-        // Only a failed connection has a source error.
+        // Only a failed connection has a source error, so a source means that the node is unreachable.
         _ => match std::error::Error::source(status) {
             Some(_) => "it can't be reached".into(),
             None => status.message().to_owned(),

@@ -1,5 +1,5 @@
-//! The sessions of people who have signed in. Each person has one document in the meta group, named by the subject, so
-//! that one change ends all their sessions (ACC-8).
+//! The sessions of people who have signed in. Each person has one document in the meta group, so that a single change
+//! ends all their sessions (ACC-8). The document's name is the person's subject at the identity provider.
 
 use quorate_access::{KnownSessions, TokenHash};
 use quorate_api::{ApiError, Change, Session, Sessions};
@@ -16,7 +16,7 @@ const VERSION: u8 = 1;
 const MAX_SESSIONS: usize = 10;
 /// Each sign-in removes the documents of up to this many people whose sessions have all expired.
 const SWEPT_PER_SIGN_IN: usize = 2;
-/// How often a change is tried while the same person signs in elsewhere.
+/// The maximum number of attempts at a change. An attempt fails if the same person signs in elsewhere at the same time.
 const MAX_ATTEMPTS: usize = 10;
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -159,7 +159,8 @@ pub(crate) async fn open(
             .await?;
     }
     let edit = |person: &mut StoredPerson| {
-        // Another provider may use the same subject for somebody else.
+        // Start afresh if the identity provider has changed, because another provider may use the same subject for
+        // somebody else.
         if person.issuer != session.issuer {
             *person = StoredPerson::default();
         }
@@ -190,7 +191,7 @@ pub(crate) async fn end(store: &DocumentStore, which: Sessions, record: Change) 
             change(store, &subject, record, |person| person.sessions.clear()).await
         }
         Sessions::OfPerson(person) => {
-            // The person may just have signed in at another node.
+            // Read the latest documents, because the person may just have signed in at another node.
             let subject = subject_of(&*store.latest().await?, &person)?;
             change(store, &subject, record, |person| person.sessions.clear()).await
         }

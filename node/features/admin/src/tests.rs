@@ -16,7 +16,8 @@ use quorate_testbed::{Node, Testbed, until};
 
 use crate::{Credentials, Invitations, limits};
 
-/// Starts a testbed, which needs some kind of group. No test stores a span, so no group of that kind is created.
+/// Starts a testbed. A testbed needs some kind of group, so it gets span groups. No test stores a span, so no such
+/// group is created.
 async fn start() -> Testbed {
     Testbed::start(|db| quorate_traces::SPAN_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await
 }
@@ -229,7 +230,7 @@ async fn an_invitation_admits_one_valid_node_and_repeats_its_response() {
         .invite(invite("127.0.0.1", None), &grant())
         .await
         .unwrap();
-    // Members call the node that they admit, so the test holds its port.
+    // The test binds the new node's port itself, because members call the node that they admit.
     let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = port.local_addr().unwrap().to_string();
     let valid = AdmitRequest {
@@ -266,7 +267,7 @@ async fn an_invitation_admits_one_valid_node_and_repeats_its_response() {
         BadData,
         "http_advertise",
     );
-    // Only the unknown token is an attempt that an administrator should see.
+    // Only the attempt with the unknown token is recorded as a refusal for administrators to see.
     assert_eq!(invitations.tls.refusals().all().len(), 1);
     for _ in 0..2 {
         let admitted = admit(|_| {}).await.unwrap();

@@ -10,8 +10,8 @@ use quorate_cluster::{LinkState, LinkStatus};
 use quorate_fault::mutant;
 use quorate_proto::v1::{BackupStatus, MembershipStatus};
 
-/// Once a link has been down for this long, it is certain that the link has failed and not the node. Before that the
-/// node may be dead, because a peer's report of its links stays valid for 6 s even if the peer has died.
+/// How long a link has to be down before it is certain that the link has failed and not the node. Until then the node
+/// may be dead, because a peer's report of its links stays valid for 6 s even if the peer has died.
 const STALE_LINKS: Duration = Duration::from_secs(7);
 
 /// What one node knows at one moment.
@@ -27,8 +27,8 @@ pub(crate) struct Facts<'a> {
     pub kinds: Vec<KindSpec>,
     /// The links of this node, and those that its peers have lately reported.
     pub links: Vec<LinkStatus>,
-    /// By node, a weighted count of the discovery and Kafka sources that it can't read. Nodes that don't report this
-    /// count are missing.
+    /// For each node, a weighted count of the discovery and Kafka sources that it can't read. Nodes that don't report
+    /// this count have no entry.
     pub failing_sources: BTreeMap<u64, u32>,
     /// The membership status, or `None` if the format level doesn't support membership changes yet.
     pub membership: Option<Result<MembershipStatus, String>>,

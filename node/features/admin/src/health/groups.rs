@@ -17,7 +17,7 @@ pub(super) fn leaders(facts: &Facts<'_>, up: &BTreeSet<u64>) -> BTreeMap<u32, u6
     let reports = facts.overview.reports.values().flatten();
     let mut working: Vec<_> = reports.flat_map(|report| &report.replicas).collect();
     working.retain(|replica| replica.has_quorum);
-    // The replica with the highest term is collected last, and so replaces the others.
+    // Sort by term, so that the replica with the highest term is collected last and replaces the others in the map.
     working.order_by_key(|replica| replica.term);
     let named = working
         .iter()
@@ -38,8 +38,8 @@ pub(super) fn leaderless(facts: &Facts<'_>, up: &BTreeSet<u64>, leaders: &BTreeM
         .flat_map(|(node, report)| report.replicas.iter().map(move |replica| (replica.group, node)))
         .collect();
     let is_leaderless = |group: u32, voters: &[u64]| {
-        // Older versions don't report all groups, and reports don't cross every broken link. Without a report, only the
-        // lack of a majority is certain.
+        // Older versions don't report all groups, and a broken link can keep a report from arriving. A group without a
+        // report counts as leaderless only if it lacks a majority.
         let is_reported = voters.iter().any(|&node| reported.contains(&(group, node)));
         !leaders.contains_key(&group) && (is_reported || !has_majority(voters, up))
     };
@@ -50,7 +50,7 @@ pub(super) fn leaderless(facts: &Facts<'_>, up: &BTreeSet<u64>, leaders: &BTreeM
     groups.map(|(&group, _)| group).collect()
 }
 
-/// One problem for all groups without a leader.
+/// Returns a single problem that covers all groups without a leader.
 pub(super) fn problem(facts: &Facts<'_>, leaderless: &[u32]) -> Option<Problem> {
     if leaderless.is_empty() {
         return None;

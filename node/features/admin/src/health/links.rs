@@ -12,10 +12,12 @@ use quorate_sorting::Order as _;
 use super::facts::Facts;
 use super::problem::{self, inflected, listed};
 
-/// The summary names at most this many links of each state, and otherwise counts them.
+/// The maximum number of links of each state that the summary names. If there are more, the summary gives only their
+/// number.
 const MAX_NAMED: usize = 3;
 
-/// The links between running nodes that are down or slow. A node that is down is one problem, however many links it has.
+/// Returns the links between running nodes that are down or slow. The links of a node that is down are left out,
+/// because that node is reported as a single problem.
 pub(super) fn impaired(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<ImpairedLink> {
     let mut found = Vec::new();
     for link in &facts.links {
@@ -69,7 +71,8 @@ pub(super) fn problem(link: &ImpairedLink) -> Problem {
     }
 }
 
-/// A warning for each running node to which others can't make new connections, although their open ones work.
+/// Returns a warning for each running node to which other nodes can't make new connections, although their open
+/// connections work.
 pub(super) fn refused_connections(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for &node in up {

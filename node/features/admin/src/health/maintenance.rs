@@ -104,7 +104,8 @@ fn membership(facts: &Facts<'_>, status: &MembershipStatus) -> Vec<Problem> {
         .collect();
     let setup = |text: &String| warning(Kind::Setup, "The setup of the nodes needs a change.", text, "");
     found.extend(status.warnings.iter().map(setup));
-    // The plan lacks the replicas of a node that didn't respond. That node, or the link to it, is the problem.
+    // Don't report the plan's obstacles while a node doesn't respond, because the plan lacks that node's replicas. The
+    // real problem is that node, or the link to it.
     if status.members.iter().any(|member| !member.up) {
         return found;
     }

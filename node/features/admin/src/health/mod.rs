@@ -19,8 +19,8 @@ use quorate_sorting::Order as _;
 
 pub(crate) use facts::Facts;
 
-/// How many problems of one kind are listed. The rest are only counted, because a node that is far from a hundred
-/// others has two hundred slow links.
+/// The maximum number of problems of one kind that are listed. The rest are only counted. For example, one node that is
+/// far from a hundred others has two hundred slow links.
 const MAX_PROBLEMS_OF_A_KIND: usize = 20;
 
 /// The health of the cluster.

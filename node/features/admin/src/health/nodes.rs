@@ -85,7 +85,7 @@ fn down(facts: &Facts<'_>, node: &NodeStatus, lacks_leader: bool) -> Problem {
 }
 
 /// Returns the problem of a running node that didn't report its state, or `None` if an impaired link from this node
-/// explains that.
+/// explains the missing report.
 fn unreported(facts: &Facts<'_>, node: u64, why: &str) -> Option<Problem> {
     let mut links = facts.links.iter();
     if links.any(|link| (link.from, link.to) == (facts.own, node) && link.state != LinkState::Up) {
@@ -105,7 +105,7 @@ fn unreported(facts: &Facts<'_>, node: u64, why: &str) -> Option<Problem> {
     })
 }
 
-/// By group, the highest index that any replica knows to be committed.
+/// Returns, for each group, the highest index that any replica knows to be committed.
 fn committed_indexes(facts: &Facts<'_>) -> BTreeMap<u32, u64> {
     let mut highest = BTreeMap::new();
     for replica in facts

@@ -16,7 +16,7 @@ pub(super) fn new(kind: Kind, severity: Severity, summary: String, advice: &str)
     }
 }
 
-/// Makes a sentence of an error message.
+/// Turns an error message into a sentence.
 pub(super) fn sentence(text: &str) -> String {
     let mut characters = text.trim_end_matches('.').chars();
     let first: String = characters
@@ -41,7 +41,7 @@ pub(super) fn listed(items: impl IntoIterator<Item = impl ToString>) -> String {
     }
 }
 
-/// `one` if the count is 1, and `many` otherwise.
+/// Returns `one` if the count is 1, and `many` otherwise.
 pub(super) fn inflected<'a>(count: usize, one: &'a str, many: &'a str) -> &'a str {
     if count == 1 { one } else { many }
 }

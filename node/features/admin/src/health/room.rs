@@ -10,7 +10,8 @@ use super::facts::Facts;
 use super::nodes::of_node;
 use super::problem::{self, listed};
 
-/// A pool is the memory that tenants share for one kind of data. It is shown once this percentage of it is in use.
+/// The percentage of a pool that has to be in use before the pool is shown. A pool is the memory that tenants share for
+/// one kind of data.
 const NOTABLE_PERCENT: u64 = 10;
 /// The usage from which a pool counts as full, in percent. Tenants share three quarters of a pool. Above this usage, a
 /// new tenant gets hardly more than the part that is reserved for it.
@@ -86,7 +87,7 @@ fn short_node(node: u64, report: &NodeReport, shortage: Shortage, are_writes_ref
 }
 
 fn low_disk(node: u64, report: &NodeReport) -> Option<Problem> {
-    // The size is 0 if the node can't read it.
+    // The size of the disk is 0 if the node can't read it.
     let is_known = report.disk_bytes > 0;
     let is_low = is_disk_low(report.free_disk_bytes, report.disk_reserve_bytes);
     if !is_known || !is_low || report.shortage == Some(Shortage::Disk) {
@@ -105,7 +106,7 @@ fn low_disk(node: u64, report: &NodeReport) -> Option<Problem> {
 
 fn notable_pool(pool: &PoolReport) -> Option<Problem> {
     let percent = pool.used_bytes.saturating_mul(100) / pool.total_bytes.max(1);
-    // The history pool frees space by itself.
+    // The history pool is never reported, because it frees space by itself.
     if percent < NOTABLE_PERCENT || pool.kind == "history" {
         return None;
     }

@@ -105,7 +105,7 @@ impl Fixture {
         self.membership.as_mut().unwrap()
     }
 
-    /// Node 1 gets no response from a node.
+    /// Makes node 1 get no response from `node`.
     fn lose_report(&mut self, node: u64) {
         self.overview
             .reports
@@ -371,7 +371,7 @@ fn only_a_node_with_more_failing_sources_than_another_avoids_leadership() {
 #[test]
 fn a_node_rejects_writes_only_if_the_nodes_say_so() {
     let mut fixture = Fixture::of(3);
-    // The query cache takes memory beyond the budget.
+    // High resident memory alone is no problem, because the query cache takes memory beyond the budget.
     fixture.report(3).resident_bytes = u64::MAX;
     assert!(fixture.assess().healthy);
     fixture.report(3).shortage = Some(Shortage::Memory);

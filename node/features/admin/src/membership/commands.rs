@@ -72,7 +72,7 @@ pub(super) fn applied(cluster: Cluster, commands: &[MemberCommand]) -> Result<Cl
     supported(state.cluster)
 }
 
-/// Returns the nodes that `command` newly drains or removes. For a repeated command there are none, so it isn't refused
+/// Returns the nodes that `command` newly drains or removes. A repeated command has no such nodes, so it isn't refused
 /// while the moves are blocked.
 pub(super) fn drained_by(command: &MemberCommand, state_of: impl Fn(u64) -> NodeState) -> Vec<u64> {
     let MemberCommand::SetState { nodes, state } = command else {
@@ -100,7 +100,8 @@ pub(super) fn for_plan(request: PlanMovesRequest) -> Vec<MemberCommand> {
     states.chain(rebalance).collect()
 }
 
-/// The command that makes a change. `None` if all nodes that it would remove are gone already, as after a retry.
+/// Returns the command that makes a change. Returns `None` if the change removes nodes that are all gone already, as in
+/// a retry.
 pub(super) fn for_change(
     change: MembershipChange,
     cluster: &Cluster,

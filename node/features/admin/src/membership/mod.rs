@@ -39,7 +39,8 @@ pub struct Membership {
     pub planner: Arc<Planner>,
 }
 
-/// Waits until this node has applied every change that was committed before, and returns the index of the last.
+/// Waits until this node has applied every change that was committed before the call, and returns the index of the last
+/// change.
 pub(crate) async fn catch_up(meta: &MetaReplica) -> Result<u64, ApiError> {
     let failed = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
     let index = meta.group.read_index(READ_TIMEOUT).await;
@@ -55,7 +56,8 @@ impl Membership {
         commands::supported(self.meta.machine.state().cluster)
     }
 
-    /// The plan after `commands`. Fails if a node that they begin to drain or remove can't be emptied.
+    /// Returns the plan as it would be after `commands`. Fails if the commands begin to drain or remove a node whose
+    /// replicas can't be moved away.
     async fn preview(&self, commands: &[MemberCommand]) -> Result<Status, ApiError> {
         let plan = self.planner.preview(commands).await?;
         let cluster = self.cluster()?;
@@ -86,7 +88,8 @@ impl Membership {
             ..status::describe(
                 cluster,
                 plan,
-                // Raft goes on naming the last leader after the majority is gone.
+                // Report no leader without a quorum. Raft would go on naming the last leader after the majority is
+                // gone.
                 |group| {
                     self.leaders
                         .node(group)
@@ -149,7 +152,7 @@ impl MembershipApi for Membership {
 
     fn change(&self, change: MembershipChange, record: Change) -> BoxFuture<'_, Result<u64, ApiError>> {
         async move {
-            // The operator's previous change may have gone through another node.
+            // Catch up first, because the operator's previous change may have gone through another node.
             let meta_index = catch_up(&self.meta).await?;
             let cluster = self.cluster()?;
             let Some(command) = commands::for_change(change, &cluster, SystemClock.now_ms())? else {

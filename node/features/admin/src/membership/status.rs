@@ -79,7 +79,7 @@ fn describe_member(cluster: &Cluster, plan: &Status, node: &NodeInfo, now_ms: i6
         maintenance_until_ms: until_ms.filter(|_| members.is_in_maintenance(node.id, now_ms)),
         ..Member::default()
     };
-    // A node that has joined since the plan was made isn't in it.
+    // The plan lacks nodes that have joined since it was made.
     if let Some(found) = plan.nodes.iter().find(|found| found.id == node.id) {
         member.up = found.is_up;
         member.down_for_ms = found.down_for_ms;
@@ -177,8 +177,8 @@ fn reason(reason: MoveReason) -> i32 {
     })
 }
 
-/// Warns if several nodes keep only one copy of the data. A cluster that has grown from one node keeps its replication
-/// factor, and its only copies move to the new nodes.
+/// Returns a warning if a cluster of several nodes keeps only one copy of the data. This happens when a cluster grows
+/// from one node: it keeps its replication factor, and the single copies move to the new nodes.
 pub(super) fn single_copy_warning(replication_factor: u32, nodes: usize) -> Option<String> {
     (replication_factor == 1 && nodes > 1 && !mutant!("single_copy_unmentioned")).then(|| {
         format!(

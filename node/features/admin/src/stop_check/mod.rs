@@ -17,8 +17,8 @@ use crate::Reports;
 use crate::membership::catch_up;
 use verdict::{Facts, NodeFacts};
 
-/// A voter is up to date if it applies within this time what was committed when the check began. The followers of a
-/// quiescent group may need 1.5 s.
+/// The time within which a voter must apply what was committed when the check began, to count as up to date. The
+/// followers of a quiescent group may need 1.5 s.
 const MAX_LAG: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -74,7 +74,8 @@ pub(crate) async fn check(
     }
 }
 
-/// Applies what the meta group has committed. Returns why this node's placement may be outdated, if that fails.
+/// Waits until this node has applied what the meta group has committed. If that fails, returns a message that says why
+/// this node's placement may be outdated.
 async fn staleness(meta: &MetaReplica, own: u64) -> Option<String> {
     let why = catch_up(meta).await.err()?.message;
     Some(format!(
@@ -85,8 +86,8 @@ async fn staleness(meta: &MetaReplica, own: u64) -> Option<String> {
 async fn gather(reports: &Reports) -> BTreeMap<u64, NodeFacts> {
     let peers = &reports.peers;
     let gathered = reports.gather().await;
-    // A node without room counts as unfit only while the cluster still takes writes. Once writes are refused, the
-    // remedy is a restart with more memory, and this check must not prevent it.
+    // A node without room counts as unfit only while the cluster still accepts writes. Once writes are refused, the
+    // remedy is a restart with more memory, and this check must not prevent that restart.
     let mut responses = gathered.values().filter_map(|report| report.as_ref().ok());
     let takes_writes = !responses.any(NodeReport::says_writes_are_refused);
     let nodes = gathered.into_iter().filter_map(|(node, report)| {

@@ -30,7 +30,8 @@ pub(super) struct Facts {
     /// The nodes that would be stopped.
     pub stopping: BTreeSet<u64>,
     pub nodes: BTreeMap<u64, NodeFacts>,
-    /// By group, what was committed when the check began. A replica that has applied that is up to date.
+    /// For each group, the index that was committed when the check began. A replica that has applied this index is up
+    /// to date.
     pub committed: BTreeMap<u32, u64>,
     /// The damaged voters, as group and node.
     pub damaged: BTreeSet<(u32, u64)>,
@@ -77,7 +78,8 @@ impl Facts {
         let is_sound = |node: &u64| self.flaw(group, *node).is_none();
         let remaining: Vec<u64> = others.iter().copied().filter(is_sound).collect();
         let (risk, mut reasons) = match info.moving.as_ref().map(|moving| &moving.step) {
-            // Raft may count the former voters, the new ones, or both.
+            // Stopping a voter is a risk while the voters change, because Raft may need a majority of the former
+            // voters, of the new voters, or of both.
             Some(MoveStep::Switching { .. }) if !stopped.is_empty() => {
                 (Risk::Move, vec!["its voters are changing".to_owned()])
             }
@@ -116,7 +118,7 @@ impl Facts {
         if info.moving.is_none() || !is_affected || mutant!("stop_check_ignores_moves") {
             return None;
         }
-        // A joining replica is promoted only after it has caught up.
+        // A joining replica only needs a responding node, because it is promoted only after it has caught up.
         let stays = |node: &u64| match info.on(*node) {
             Some(_) => self.flaw(group, *node).is_none(),
             None => self.nodes.contains_key(node),
@@ -170,7 +172,8 @@ impl Facts {
         let mut replicas = facts.replicas.iter().filter(|replica| replica.group == group);
         if facts.omits_groups && group != META_GROUP && !is_shard(group) && replicas.clone().next().is_none()
         {
-            // A node becomes ready when all of its voters have caught up.
+            // The node doesn't report this group, so its readiness stands in. A node becomes ready when all of its
+            // voters have caught up.
             return (!facts.is_ready).then_some(Flaw::NotReady);
         }
         let Some(voter) = replicas.find(|replica| replica.state != "learner" && !replica.lacks_vote) else {

@@ -20,8 +20,8 @@ const FUNCTIONS: [&str; 4] = [
     "anomaly_upper",
 ];
 
-/// Builds the query that fetches values, scores and bounds. `text` is an instant vector, or calls anomaly functions on
-/// one.
+/// Builds the query that fetches values, scores and bounds. `text` is either an expression of type instant vector, or
+/// an expression that calls anomaly functions on an instant vector.
 pub fn query(text: &str) -> Result<String, ApiError> {
     let bad = |message: String| ApiError::new(ErrorCode::BadData, message);
     let expr = parse_with(text, Features::ALL).map_err(|error| bad(error.to_string()))?;
@@ -49,8 +49,8 @@ pub fn query(text: &str) -> Result<String, ApiError> {
         )));
     }
     let subject = subject.to_string();
-    // The subject is checked here, because the node's error would refer to a function and a position that the user
-    // didn't write.
+    // The expression to explain is parsed here first. An error from the node would refer to a function and a position
+    // that the user didn't write.
     parse_with(&format!("anomaly_score({subject})"), Features::ALL).map_err(|error| {
         bad(error
             .message()
@@ -109,8 +109,8 @@ pub fn explanations(
             sentence: sentence(found),
         }
     };
-    // `anomaly_expected`, `anomaly_lower` and `anomaly_upper` repeat the notes of `anomaly_score`, so theirs are
-    // dropped.
+    // `anomaly_expected`, `anomaly_lower` and `anomaly_upper` repeat the notes of `anomaly_score`, so the notes of
+    // those three are dropped.
     let notes = notes.filter(|note| !FUNCTIONS[1..].iter().any(|name| note.contains(name)));
     Explanations {
         series: all

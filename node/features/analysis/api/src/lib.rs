@@ -24,11 +24,11 @@ pub trait AnalysisApi: Send + Sync {
     fn diagnose(&self, caller: Caller, params: DiagnoseParams) -> BoxFuture<'_, Result<Diagnosis, ApiError>>;
     /// Finds the log lines and spans of the same service, instance, pod or host as a series.
     fn related(&self, caller: Caller, params: RelatedParams) -> BoxFuture<'_, Result<Related, ApiError>>;
-    /// Lists what could be dropped, slowed down or moved.
+    /// Lists the data that could be dropped, scraped less often or moved.
     fn advise(&self, caller: Caller, params: AdviseParams) -> BoxFuture<'_, Result<Report, ApiError>>;
 }
 
-/// Knows no series and no alert, for the tests of frontends.
+/// An `AnalysisApi` that knows no series and no alerts, for the tests of frontends.
 pub struct NoAnalysis;
 
 impl AnalysisApi for NoAnalysis {

@@ -1,4 +1,5 @@
-//! Alerts that always or never fire. Only their owner can tell what they should do, so the advice is what to look at.
+//! Finds alerts that always or never fire. Only an alert's owner knows what it should do, so the advice only says what
+//! to check.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -179,7 +180,7 @@ async fn ever_holds(run: &AdviceRun<'_>, parsed: &ParsedRule) -> Result<bool, Ap
 fn never_firing(run: &AdviceRun<'_>, parsed: &ParsedRule, missing: &[String]) -> Advice {
     let history = run.history();
     let location = &parsed.location;
-    // The rule may be newer than the history, so nothing is known of what it did then.
+    // The evidence speaks of the expression and not of the alert, because the rule may be newer than the history.
     let mut evidence = format!("Its expression holds at none of {STEPS} steps in the last {history}.");
     let action = if missing.is_empty() {
         let first = parsed.expr.selectors().next();

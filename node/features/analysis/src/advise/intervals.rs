@@ -1,4 +1,4 @@
-//! Finds scrape jobs whose series would look the same with only every other sample.
+//! Finds scrape jobs whose series would look the same if every second sample were left out.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -22,16 +22,16 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, HOUR_MS, NAME, quoted, selector};
 use super::snippets;
 use super::uses::COUNTING;
 
-/// The longest scrape interval that is proposed, so a job is examined only if its interval is at most half as long.
-/// With a longer one, the usual ranges of dashboards have too few samples.
+/// The longest scrape interval that is proposed. A job is examined only if its interval is at most half of this. With a
+/// longer interval, the usual ranges of dashboards would have too few samples.
 const MAX_INTERVAL_MS: i64 = 60_000;
-/// A range, and the lookback, must span this many intervals to survive a failed scrape.
+/// The number of scrape intervals that a range, and the lookback, must span to survive a failed scrape.
 const INTERVALS_PER_RANGE: i64 = 4;
 /// How many jobs are examined, starting with those that have the most samples.
 const MAX_JOBS: usize = 20;
 const TARGETS_PER_JOB: usize = 3;
 const MAX_SAMPLES_PER_TARGET: usize = 2_000_000;
-/// A series must have samples over this much of the last hour.
+/// The minimum time that a series' samples in the last hour must span for the series to be judged.
 const MIN_SPAN_MS: i64 = HOUR_MS * 3 / 4;
 /// The largest interpolation error that goes unnoticed, as a share of the range of a series' values.
 const MAX_ERROR: f64 = 0.01;
@@ -115,7 +115,7 @@ pub(super) async fn check(run: &mut AdviceRun<'_>, inventory: &Inventory<'_>) ->
     Ok(())
 }
 
-/// A job whose targets all have the job's interval.
+/// A job in which no target overrides the job's scrape interval.
 struct Job<'a> {
     name: &'a str,
     interval_ms: i64,
@@ -137,7 +137,8 @@ fn samples(target: &ScrapeTarget) -> u64 {
 impl<'a> Job<'a> {
     fn of(job: &'a ScrapeJob) -> Option<Job<'a>> {
         let interval_ms = job.targets.first()?.interval_ms;
-        // Relabeling can override the interval, and changing it in the job's configuration would then have no effect.
+        // Check that no target's interval is overridden by relabeling. Changing the interval in the job's configuration
+        // would have no effect on such a target.
         let is_usual = |target: &ScrapeTarget| {
             let configured = target.discovered_labels.get("__scrape_interval__");
             target.interval_ms == interval_ms
@@ -201,13 +202,14 @@ impl<'a> Job<'a> {
     }
 }
 
-/// Whether every other sample would be enough. Returns `None` if the series is too short to tell.
+/// Whether every second sample would be enough. Returns `None` if the series is too short to tell.
 fn is_smooth(samples: &SampleColumns) -> Option<bool> {
     let points: Vec<(i64, f64)> = samples.iter().filter(|(_, value)| value.is_finite()).collect();
     if points.last()?.0 - points.first()?.0 < MIN_SPAN_MS || points.len() < 3 {
         return None;
     }
-    // A series that never falls, like a counter, loses none of its increase.
+    // A series that never falls, like a counter, counts as smooth, because leaving out samples loses none of its
+    // increase.
     if points.is_sorted_by(|before, after| before.1 <= after.1) {
         return Some(true);
     }
@@ -247,7 +249,7 @@ fn tolerates(rule: &ParsedRule, interval_ms: i64) -> bool {
             .resolve_ms(instant)
             .is_ok_and(|range_ms| range_ms >= INTERVALS_PER_RANGE * interval_ms)
     };
-    // A single bad scrape must not outlast `for`.
+    // `for` must span at least two intervals, so that a single bad scrape can't make the alert fire.
     let waits_long_enough = rule.rule.for_ms == 0 || rule.rule.for_ms >= 2 * interval_ms;
     waits_long_enough && rule.expr.descendants().all(has_enough_samples)
 }

@@ -1,6 +1,8 @@
-//! Labels that multiply the series of a metric, at one time or by changing over a day.
+//! Finds labels that multiply the series of a metric, either by having many values at once or by changing their values
+//! over a day.
 //!
-//! The advice is never to drop such a label by relabeling, because the series that it distinguishes would collide.
+//! The advice never suggests dropping such a label by relabeling, because the series that the label distinguishes would
+//! collide.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -30,7 +32,7 @@ struct Checker<'a> {
     needed: Vec<String>,
 }
 
-/// The series of a family that a kind of advice looks at.
+/// The series of a metric family that one kind of advice examines.
 struct Measured {
     origin: Origin,
     series: SeriesSet,
@@ -309,7 +311,8 @@ impl Family {
             let is_histogram = matches!(kind(stem), MetricType::Unknown | MetricType::Histogram);
             return Family {
                 metrics: parts.map(|part| format!("{stem}{part}")).collect(),
-                // The bare name holds the quantiles of a summary, or a native histogram.
+                // A family that has series under its bare name doesn't qualify, because those are the quantiles of a
+                // summary, or a native histogram.
                 is_counter: is_histogram && has("_bucket") && !has(""),
             };
         }

@@ -75,8 +75,8 @@ impl Adviser {
         }
     }
 
-    /// Lists what could be dropped, slowed down or moved. What can't be assessed in time becomes a warning,
-    /// unless that leaves no advice.
+    /// Lists the data that could be dropped, scraped less often or moved. A part of the report that can't be finished
+    /// in time becomes a warning. If no advice is left at all, the request fails instead.
     pub async fn advise(&self, mut caller: Caller, params: AdviseParams) -> Result<Report, ApiError> {
         params.check()?;
         let starting = || ApiError::new(ErrorCode::Starting, "this node is still starting; retry");
@@ -85,7 +85,8 @@ impl Adviser {
             .queue
             .acquire(&caller.tenant, Some(caller.deadline.into()))
             .await?;
-        // The report must arrive before the caller gives up, even if a part of it times out.
+        // Shorten the deadline by a fifth, so that the report arrives before the caller gives up, even if a part of the
+        // report times out.
         caller.deadline -= caller.deadline.saturating_duration_since(Instant::now()) / 5;
 
         let stored = self

@@ -1,4 +1,5 @@
-//! Reads back what all nodes have stored of a tenant's reads, and works out for which period that is complete.
+//! Loads the records that all nodes have stored of a tenant's reads, and works out the period for which those records
+//! are complete.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -35,7 +36,7 @@ impl Observed {
     /// opposite order.
     pub(super) async fn read(run: &AdviceRun<'_>) -> Result<Observed, ApiError> {
         let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
-        // The details of an error could name the metrics of other tenants.
+        // The details of an error are hidden, because they could name the metrics of other tenants.
         let hidden = |error: ApiError| {
             ApiError::new(
                 error.code,
@@ -61,7 +62,8 @@ impl Observed {
             let times = &series.samples.timestamps;
             let values = &series.samples.values;
             let period = Period {
-                // The reads before the first sample have expired, or are beyond the lookback.
+                // The period begins no earlier than the first sample, because the reads before that sample have expired
+                // or are beyond the lookback.
                 since_ms: (*values.last()? as i64).max(*times.first()?),
                 until_ms: *times.last()?,
             };
@@ -96,7 +98,7 @@ impl Observed {
     }
 }
 
-/// The period in which every node was observed.
+/// Returns the period in which the reads of every node were recorded.
 fn common(periods: &BTreeMap<u64, Period>, members: &[u64], now_ms: i64) -> Result<Period, String> {
     let mut common = Period {
         since_ms: 0,
@@ -115,8 +117,8 @@ fn common(periods: &BTreeMap<u64, Period>, members: &[u64], now_ms: i64) -> Resu
         common.since_ms = common.since_ms.max(period.since_ms);
         common.until_ms = common.until_ms.min(period.until_ms);
     }
-    // A removed node may have lost its last reads, and the others don't notice a node that came and went between two of
-    // their writes. So the period begins only after that node's last write is stale.
+    // A removed node may have lost its last reads. The other nodes don't account for this if the node joined and left
+    // between two of their writes. So the period begins only when the removed node's last write has become stale.
     for (_, removed) in periods.iter().filter(|(node, _)| !members.contains(node)) {
         common.since_ms = common.since_ms.max(now_ms.min(removed.until_ms + STALE_AFTER_MS));
     }

@@ -20,15 +20,16 @@ use super::run::NAME;
 
 /// The metric whose value is the time of a read, with the labels `node`, `tenant`, `kind` and `text`.
 pub(super) const LAST_READ: &str = "usage_last_read";
-/// A metric with the label `node`. A sample says that the node has stored every read between the time in the sample's
-/// value and the sample's timestamp.
+/// A metric with the label `node`. The value of a sample is a time. The sample says that the node has stored every read
+/// from that time until the sample's timestamp.
 pub(super) const OBSERVED_SINCE: &str = "usage_observed_since";
 /// How often reads are stored.
 pub(super) const INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// How long to wait before storing a read that is new, so that it is stored together with the reads that follow it.
+/// How long to wait before storing a new read, so that it is stored together with the reads that follow it.
 const GATHER: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_secs(10);
-/// The delay before retrying refused samples. They are refused by a full shard, which stays full for a long time.
+/// The delay before refused samples are retried. It is long, because a refusal means that a shard is full, and a shard
+/// stays full for a long time.
 const RETRY_REFUSED: Duration = Duration::from_secs(5 * 60);
 /// The reads of all nodes may use at most `1 / SHARE_OF_SERIES` of the series that the shards have room for.
 const SHARE_OF_SERIES: u64 = 20;
@@ -97,7 +98,7 @@ pub(super) struct Observer {
     written_ms: tokio::sync::Mutex<i64>,
 }
 
-/// Saves the observer when its task ends, which is after the node has stopped taking requests.
+/// Saves the observer's state when its task ends. By then the node has stopped accepting requests.
 struct SaveAtStop(Arc<Observer>);
 
 impl Drop for SaveAtStop {
@@ -163,7 +164,8 @@ impl Observer {
 
     /// Stores every read until now.
     pub(super) async fn store(&self, deadline: Instant) -> Result<(), ApiError> {
-        // These series have no `job` or `instance`, so they are spread evenly over the shards.
+        // The room of all shards counts, because these series have no `job` or `instance`, and so are spread evenly
+        // over the shards.
         let room = self.context.documents.series_per_node()? / SHARE_OF_SERIES;
         self.usage
             .limit_entries(usize::try_from(room).unwrap_or(usize::MAX));
@@ -224,7 +226,7 @@ impl Observer {
             batch.push_series(labels.iter().copied(), [(now_ms, *value as f64)], &limits)?;
         }
         let outcome = write.store("own_metrics", caller, &batch).await;
-        // The details would name the metrics of other tenants.
+        // The details of the error are left out, because they would name the metrics of other tenants.
         if let Some(error) = outcome.failure {
             let what = format!("the reads can't be stored ({:?})", error.code);
             return Err(ApiError::new(error.code, what));

@@ -10,28 +10,29 @@ use quorate_sorting::Order as _;
 
 use super::run::NAME;
 
-/// Labels that give a series its meaning or its target.
+/// The labels that are never removed, because they say what a series means or which target it comes from.
 const ESSENTIAL: [&str; 5] = [NAME, "le", "quantile", "job", "instance"];
 /// The fewest series that a removal must save. A smaller saving isn't worth a change.
 const MIN_SERIES: usize = 100;
-/// A label with fewer values is usually a deliberate dimension, such as a status code.
+/// The minimum number of values of a label that is proposed for removal. A label with fewer values is usually a
+/// deliberate dimension, such as a status code.
 pub(super) const MIN_VALUES: usize = 50;
 /// How many labels are tried, alone and together, starting with those that have the most values.
 const MAX_TRIED_LABELS: usize = 4;
-/// The memory limit for the series of one metric. It fits a million series with 12 removable labels, of which one is
-/// unique.
+/// The memory limit for the series of one metric. It fits a million series with 12 removable labels, one of which has a
+/// different value in every series.
 const MAX_BYTES: usize = 128 << 20;
 /// The approximate memory that a set needs for each distinct pair of label name and value.
 const PAIR_BYTES: usize = 16;
 /// How many low bits of a word hold the hash. The bits above them hold the number of the label.
 const HASH_BITS: u32 = 48;
 
-/// Series as hashes of their labels, which take a fraction of the memory of their texts.
+/// A set of series. It stores hashes of their labels, which take a fraction of the memory of the labels themselves.
 #[derive(Default)]
 pub(super) struct SeriesSet {
     hasher: RandomState,
-    /// For each series, one word for each removable label, followed by one word with the label number 0 for all
-    /// essential labels together.
+    /// The words of all series. A series has one word for each removable label, followed by a single word for all its
+    /// essential labels, whose label number is 0.
     words: Vec<u64>,
     pairs: HashSet<u64>,
     labels: HashMap<String, Label>,
@@ -145,7 +146,8 @@ pub(super) fn is_changing(label: &str, of_day: &SeriesSet, current: &SeriesSet) 
 mod tests {
     use super::*;
 
-    /// Builds a series for each number. The value of each label is that number modulo the count given with the label.
+    /// Builds a series for each number. Each label comes with a count, and its value is the series' number modulo that
+    /// count.
     fn series(numbers: impl Iterator<Item = usize>, labels: &[(&str, usize)]) -> SeriesSet {
         let mut set = SeriesSet::default();
         for number in numbers {

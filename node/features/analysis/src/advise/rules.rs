@@ -127,7 +127,7 @@ fn recordings(run: &AdviceRun<'_>, loaded: &LoadedGroup) -> Vec<Recording> {
 
 fn parse(groups: Vec<LoadedGroup>) -> Result<Vec<ParsedRule>, ApiError> {
     let mut all = Vec::new();
-    // Rules in LogQL read no metric.
+    // Rules in LogQL are skipped, because they read no metric.
     for loaded in groups
         .into_iter()
         .filter(|loaded| loaded.group.language == Language::PromQl)

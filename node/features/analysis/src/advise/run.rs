@@ -22,7 +22,8 @@ pub(super) const HOUR_MS: i64 = 60 * 60 * 1_000;
 pub(super) const DAY_MS: i64 = 24 * HOUR_MS;
 /// The most selectors in one read, because the regular expressions of a request share one limit.
 const SELECTORS_PER_READ: usize = 20;
-/// The most series that are processed on the async worker. More take milliseconds, so that work moves off the worker.
+/// The maximum number of series that are processed on the async worker. Processing more takes milliseconds, so that
+/// work moves off the worker.
 const QUICK_SERIES: usize = 500;
 /// The most names that a warning lists.
 const MAX_LISTED: usize = 5;
@@ -42,7 +43,7 @@ pub(super) struct AdviceRun<'a> {
     pub params: AdviseParams,
     pub now_ms: i64,
     pub report: Report,
-    /// The metrics that already have a line of advice. They get no second one, because two snippets for one metric
+    /// The metrics that already have a line of advice. They get no second line, because two snippets for one metric
     /// would contradict each other.
     pub advised: BTreeSet<String>,
     /// The first error with which a part of the report failed for lack of time, a quorum or a leader.
@@ -75,14 +76,14 @@ impl<'a> AdviceRun<'a> {
         self.report.warnings.push(warning);
     }
 
-    /// Warns of these names, if there are any.
+    /// Adds a warning that lists `names`, unless the list is empty.
     pub(super) fn warn_of(&mut self, what: &str, names: &[String]) {
         if !names.is_empty() {
             self.warn(format!("{what}: {}.", listed(names)));
         }
     }
 
-    /// Ends a part of the report. If the part failed, that becomes a warning and doesn't affect the other parts.
+    /// Ends a part of the report. If the part failed, its error becomes a warning and doesn't affect the other parts.
     pub(super) fn finish(&mut self, what: &str, checked: Result<(), ApiError>) {
         if let Err(error) = checked {
             self.warn(format!("{what} can't be judged: {}.", error.message));
@@ -193,7 +194,8 @@ impl<'a> AdviceRun<'a> {
         Ok(())
     }
 
-    /// The values of a label in the series that any selector matches. It may include those of slightly older series.
+    /// Returns the values of a label in the series that any selector matches. The result may include values of slightly
+    /// older series.
     pub(super) async fn values(
         &self,
         label: &str,

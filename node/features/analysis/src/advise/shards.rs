@@ -1,4 +1,5 @@
-//! Shards that hold far more series than the others. The counts are of all tenants; the targets are the caller's.
+//! Finds shards that hold far more series than the others. The series of all tenants are counted, but only the caller's
+//! own targets are named.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +9,11 @@ use quorate_sorting::Order as _;
 
 use super::run::{AdviceRun, HOUR_MS, selector};
 
-/// The fewest series of a shard that is reported. A smaller shard burdens no node, however uneven the shards are.
+/// The minimum number of series that a shard must have to be reported. A smaller shard burdens no node, however uneven
+/// the shards are.
 const MIN_SERIES: u64 = 10_000;
-/// How many of the largest instances are examined, and how many jobs of each.
+/// The maximum number of instances that are examined, starting with the largest. It is also the maximum number of jobs
+/// that are examined for each instance.
 const MAX_INSTANCES: usize = 5;
 
 pub(super) async fn check(

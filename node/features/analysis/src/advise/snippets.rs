@@ -12,7 +12,7 @@ use super::sources::{Monitor, Origin, Sources};
 pub(super) const AGGREGATION_MS: i64 = 60_000;
 const HOW_TO_ADD: &str = "# Don't repeat a key that is there already. Apply the whole file again.";
 
-/// Returns the snippets that stop a metric on each path by which it may arrive.
+/// Returns the snippets that drop a metric, one for each path by which the metric may arrive.
 pub(super) fn drop(sources: &Sources, rules: &Rules, metric: &str, origin: &Origin) -> String {
     let regex = scalar(&regex_syntax::escape(metric));
     let rule = |key: &str| format!("  - {key}: [{NAME}]\n    regex: {regex}\n    action: drop");
@@ -46,7 +46,7 @@ pub(super) fn drop(sources: &Sources, rules: &Rules, metric: &str, origin: &Orig
         ));
     }
     if origin.may_be_pushed {
-        // Only the last rule sees the name under which the metric is stored.
+        // The new rule has to come last, because only the last rule sees the name under which the metric is stored.
         let location = location_in_cleaning(sources, "`relabel_configs`");
         let caveat = caveat(sources, false);
         parts.push(format!(

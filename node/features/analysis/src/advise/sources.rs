@@ -1,8 +1,8 @@
-//! Where the series of a metric come from.
+//! Finds out where the series of a metric come from.
 //!
-//! Cleaning applies only to pushed samples, and `metric_relabel_configs` only to scraped ones. Neither applies to what
-//! the cluster computes itself. Labels alone don't tell these apart, but timestamps do: a target, a rule group and a
-//! rule of aggregation each write at fixed times.
+//! Cleaning applies only to pushed samples, and `metric_relabel_configs` only to scraped samples. Neither applies to
+//! samples that the cluster computes itself. Labels alone don't distinguish these sources, but timestamps do: a target,
+//! a rule group and an aggregation rule each write at fixed times.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +47,7 @@ pub(super) struct Sources {
 #[derive(Default)]
 struct Targets {
     jobs: BTreeSet<String>,
-    /// By instance, the name of each target's job, and the target's cycle if it has been scraped.
+    /// For each instance, the job name of each of its targets, with the target's cycle if it has been scraped.
     by_instance: BTreeMap<String, Vec<(String, Option<Cycle>)>>,
 }
 
@@ -179,7 +179,8 @@ impl Sources {
         Some(Monitor { kind, name, endpoint })
     }
 
-    /// The configured jobs whose series look like pushed ones if the target exposes timestamps, as a federation does.
+    /// Returns the configured jobs whose series look like pushed series if the target exposes its own timestamps, as a
+    /// federation endpoint does.
     pub(super) fn jobs_like_senders(&self) -> impl Iterator<Item = &String> {
         self.configured
             .iter()
@@ -188,7 +189,8 @@ impl Sources {
     }
 
     /// Adds a series with its latest samples to `origin`. Returns `false` if the series has no samples or has just
-    /// ended: it was pushed, and the cleaning file now drops it or one of its labels.
+    /// ended. A series has just ended if it was pushed, and the cleaning file now drops the series or one of its
+    /// labels.
     pub(super) fn note(&self, origin: &mut Origin, series: &RawSeries) -> bool {
         let label = |name| series.labels.get(name).unwrap_or_default();
         let times_ms = &series.samples.timestamps;
@@ -218,7 +220,8 @@ impl Sources {
             jobs.extend(own.into_iter().flatten().map(|(job, _)| job));
         }
         if !is_explained {
-            // The target may have been replaced by another of the same job.
+            // If the series matches no current target, all jobs with its `job` label count, because its target may have
+            // been replaced by another target of the same job.
             jobs.extend(
                 of_job
                     .filter(|_| own.is_none())

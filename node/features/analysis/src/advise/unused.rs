@@ -1,4 +1,4 @@
-//! Metrics that nothing uses, and that still arrive.
+//! Finds metrics that still receive samples, although nothing uses them.
 
 use std::time::Instant;
 
@@ -15,7 +15,7 @@ use super::run::{AdviceRun, NAME, selector, show_second};
 use super::snippets;
 use super::sources::{Origin, Sources};
 
-/// Only this many of a tenant's metrics are considered, those with the most series.
+/// The maximum number of a tenant's metrics that are considered. The metrics with the most series are chosen.
 pub(super) const MAX_METRICS: usize = 100_000;
 
 pub(super) async fn check(
@@ -82,7 +82,7 @@ pub(super) async fn check(
     Ok(())
 }
 
-/// Proposes a drop for each unused metric on which it would have an effect, and warns about the others.
+/// Proposes to drop each unused metric for which a drop would have an effect, and warns about the other unused metrics.
 async fn advise(
     run: &mut AdviceRun<'_>,
     Inventory { rules, sources, .. }: &Inventory<'_>,

@@ -48,8 +48,9 @@ pub(super) struct AlertLabels {
 }
 
 impl AlertLabels {
-    /// Rates how well a series fits the alert. The best fit has the fewest labels that the rule must have replaced, and
-    /// then the most labels in common with the alert. Returns `None` if the alert can't have come from the series.
+    /// Rates how well a series fits the alert. Returns `None` if the alert can't have come from the series. The best
+    /// fit is the series in which the rule must have replaced the fewest labels. A tie goes to the series that has the
+    /// most labels in common with the alert.
     ///
     /// The series may have labels that the alert lacks, because `on` or `ignoring` in a comparison drops labels.
     pub(super) fn fit(&self, series: &Labels) -> Option<(Reverse<usize>, usize)> {
@@ -111,8 +112,8 @@ impl Sought {
     }
 }
 
-/// Finds the alert that the request refers to. Among several active ones, it prefers firing to pending, and then picks
-/// the one that began first. If none is active, it picks the resolved one that began last.
+/// Finds the alert that the request refers to. Among several active alerts, it prefers firing to pending, and then
+/// picks the alert that began first. If no alert is active, it picks the resolved alert that began last.
 pub(super) async fn find(
     request: &Request,
     ruler: &dyn RulerApi,
@@ -222,7 +223,7 @@ async fn resolved(
     matchers: &[Matcher],
     groups: &[LoadedGroup],
 ) -> Result<Vec<Choice>, ApiError> {
-    /// The most resolved alerts that are examined. They are those that began last.
+    /// The maximum number of resolved alerts that are examined. The alerts that began last are chosen.
     const MAX_RESOLVED: usize = 10_000;
     let matchers = [matchers, &[matcher(MatchOp::Eq, NAME, "ALERTS_FOR_STATE")]].concat();
     let states = selector_of(None, matchers);

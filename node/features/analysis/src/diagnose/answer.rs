@@ -1,4 +1,4 @@
-//! Says the result of a diagnosis in a sentence or two.
+//! Summarizes the result of a diagnosis in a sentence or two.
 
 use std::collections::BTreeMap;
 

@@ -11,23 +11,24 @@ const UNCLEAR: &str = "the subject didn't change clearly at the given time";
 pub(super) enum Missing {
     Expression,
     Series,
-    /// The series ended long before the time.
+    /// The series ended long before the diagnosed time.
     Ended(i64),
     /// The series is constant.
     Change,
-    /// The series has too few points from before the time.
+    /// The series has too few points from before the diagnosed time.
     History(i64),
     /// The series has shown only noise since its start, which was within the searched range.
     ClearChangeSince(i64),
     /// The series shows only noise.
     ClearChange,
-    /// The nearest change of the series was over long before the time, or began long after it.
+    /// The nearest change of the series was over long before the diagnosed time, or began long after it.
     NearChange(i64),
     UsableValues,
 }
 
 impl Missing {
-    /// Returns the doubt that tells the user why only the time is diagnosed, without a subject.
+    /// Returns the doubt that explains to the user why the diagnosis covers only the time, and not a change of the
+    /// subject.
     pub(super) fn doubt(self, time_ms: i64) -> Doubt {
         let when = |at_ms| when(at_ms, time_ms);
         let why = match self {
@@ -58,7 +59,7 @@ impl Missing {
     }
 }
 
-/// Returns the doubt for an explained change that began long before the time.
+/// Returns the doubt for a diagnosis that explains a change which began long before the diagnosed time.
 pub(super) fn distant(onset_ms: i64, time_ms: i64) -> Doubt {
     Doubt {
         kind: DoubtKind::DistantChange,
@@ -99,7 +100,7 @@ pub(super) fn short_history(history_ms: i64) -> Doubt {
     }
 }
 
-/// Returns the doubt for listed series that chance would explain just as well.
+/// Returns the doubt for a diagnosis whose listed series could just as well have matched by chance.
 pub(super) fn no_clear_match() -> Doubt {
     Doubt {
         kind: DoubtKind::NoClearMatch,

@@ -1,4 +1,5 @@
-//! Finds the quantity in an alerting expression. `x > 5` has no values before it fires, so `x` is what is compared.
+//! Finds the *quantities* in an alerting expression, which are its parts without their thresholds. For example, `x > 5`
+//! has no values before it fires, so the diagnosis compares other series with `x`.
 
 use quorate_analysis_api::diagnose::Kind;
 use quorate_query::ast::{AggregateOp, DurationValue, Expr, ValueType};
@@ -10,14 +11,15 @@ use crate::related;
 
 /// The most quantities of one expression that are tried.
 const MAX_QUANTITIES: usize = 4;
-/// The greatest height of an expression tree that is narrowed, because narrowing is recursive.
+/// The maximum height of an expression tree that `Quantity::narrowed` accepts. The limit is needed because that
+/// function is recursive.
 const MAX_NARROWED_HEIGHT: usize = 32;
 
 /// An expression without its thresholds.
 #[derive(Debug, Clone)]
 pub(super) struct Quantity {
     pub(super) expr: Expr,
-    /// Whether the alert is about the absence of `expr`, so that its series are counted.
+    /// Whether the alert is about the absence of `expr`. In that case the quantity is the number of series of `expr`.
     pub(super) is_counted: bool,
     /// How long `expr` must have been absent before the alert notices, in milliseconds.
     pub(super) wait_ms: i64,
@@ -148,8 +150,8 @@ impl Quantity {
         ranges.map(millis).max().unwrap_or_default()
     }
 
-    /// Merges the `labels` of one series of the quantity with the labels that the quantity's first selector compares
-    /// with `=`.
+    /// Returns `labels`, which belong to one series of the quantity, merged with the labels in the `=` matchers of the
+    /// quantity's first selector.
     pub(super) fn fixed_labels(&self, labels: &Labels) -> Labels {
         let mut fixed = LabelsBuilder::from(&related::fixed_labels(&self.expr));
         for (name, value) in labels {
@@ -164,7 +166,7 @@ impl Quantity {
         if self.expr.height() > MAX_NARROWED_HEIGHT || self.expr.value_type() != ValueType::Vector {
             return None;
         }
-        // A selector without a name may have series of several metrics.
+        // A selector without a metric name may match series of several metrics, so it needs a matcher for the name too.
         let needs_name = matches!(&self.expr, Expr::VectorSelector(selector) if selector.name.is_none());
         let others = labels.iter().filter(|(name, _)| needs_name || *name != NAME);
         let matchers: Vec<Matcher> = others

@@ -9,7 +9,7 @@ use super::grid::{Grid, usable};
 use super::incident::{Focus, Incident, MIN_HISTORY, MIN_SLACK};
 use super::{meaning, shape};
 
-/// What the compared values of the subject are.
+/// Which values stand for the subject when it is compared with other series.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Basis {
     Values,
@@ -25,7 +25,7 @@ pub(super) enum Basis {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Relevance {
     Distant,
-    /// The series began or ended near the time, as those of every rollout do.
+    /// The series began or ended near the diagnosed time. This is weak evidence, because series do so in every rollout.
     Turnover,
     Near,
 }
@@ -53,7 +53,8 @@ pub(super) struct Finder {
     grid: Grid,
     time_ms: i64,
     focus: Focus,
-    /// Whether the time is that of an alert, which notices a change only with the delay of its expression.
+    /// Whether the diagnosed time is the time of an alert. An alert notices a change only after the delay that its
+    /// expression causes.
     is_alert: bool,
     counts: bool,
     counts_failures: bool,
@@ -62,8 +63,8 @@ pub(super) struct Finder {
 /// One series on the grid.
 struct Course {
     values: Vec<f64>,
-    /// Whether the series exists at each point. An unusable value is not a missing one, and `or vector(0)` would not
-    /// replace it.
+    /// Whether the series exists at each point. A point with an unusable value still exists, and `or vector(0)` would
+    /// not replace that value.
     exists: Vec<bool>,
     /// Whether the series counts something, so that having no value means 0.
     counts: bool,
@@ -129,7 +130,8 @@ impl Finder {
         let onset_ms = grid.time_ms(incident.shift.during.start);
         let (relevance, doubt) = if own_apart.is_some() {
             let baseline = incident.shift.baseline;
-            // The windows of a young rate's points overlap, so there are fewer independent points than it seems.
+            // In a rate that began recently, the windows of the points overlap, so there are fewer independent points
+            // than it seems.
             let is_short = baseline < MIN_HISTORY || (first > 0 && baseline < focus.delay);
             let doubt = is_short.then(|| doubt::short_history(baseline as i64 * grid.step_ms));
             (Relevance::Near, doubt)
@@ -187,7 +189,8 @@ impl Finder {
         let len = self.grid.len;
         let at = self.nearest_edge(course, false)?;
         let back = (at..len).find(|at| course.exists[*at]).unwrap_or(len);
-        // A range keeps a series alive after its last sample, and the newest sample may just be late.
+        // Allow for a delay, because a range keeps a series alive after its last sample. Also require a gap of at least
+        // two points, because the newest sample may just be late.
         let is_at_time = at <= focus.anchor + focus.exact + focus.delay
             && focus.anchor <= (back + focus.exact).min(at + focus.near);
         if !is_at_time || back - at < 2 {
@@ -198,7 +201,8 @@ impl Finder {
         Some(found)
     }
 
-    /// The point nearest to the time at which the series begins to exist, or ceases to.
+    /// Returns the point nearest to the diagnosed time at which the series begins to exist, or at which it ceases to
+    /// exist if `begins` is false.
     fn nearest_edge(&self, course: &Course, begins: bool) -> Option<usize> {
         let edges = (1..self.grid.len).filter(|at| course.exists[at - 1..=*at] == [!begins, begins]);
         edges.min_by_key(|at| at.abs_diff(self.focus.anchor))
@@ -229,7 +233,7 @@ impl Finder {
 }
 
 /// Removes the ramps at both ends of a rate. A rate rises while its range fills with the first samples of a counter,
-/// and falls as the last ones leave it. Neither is a change of what is counted.
+/// and falls as the last samples leave the range. Neither ramp is a real change in what is counted.
 fn without_ramps(values: &[f64], (first, last): (usize, usize), delay: usize) -> Vec<f64> {
     let pairs = || values[first..=last].windows(2);
     let rising = pairs().take(delay).take_while(|pair| pair[0] < pair[1]).count();

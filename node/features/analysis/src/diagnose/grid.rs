@@ -6,7 +6,7 @@ use quorate_series::{STALE_NAN_BITS, SampleColumns};
 
 /// The most points that are compared of each series.
 pub(super) const MAX_POINTS: usize = 240;
-/// Larger values count as missing, because the sums of their squares would overflow.
+/// The largest usable value. Larger values count as missing, because the sums of their squares would overflow.
 pub(super) const MAX_MAGNITUDE: f64 = 1e100;
 
 /// Evenly spaced times. There is at least one.
@@ -39,7 +39,7 @@ impl Grid {
         self.time_ms(self.len - 1)
     }
 
-    /// The first point at or after a time, or else the last point.
+    /// Returns the first point at or after a time, or the last point if there is none.
     pub(super) fn index_of(&self, time_ms: i64) -> usize {
         let elapsed_ms = (time_ms - self.start_ms).max(0).unsigned_abs();
         (elapsed_ms.div_ceil(self.step_ms.unsigned_abs()) as usize).min(self.len - 1)
@@ -87,14 +87,15 @@ impl Grid {
         let windows = self.windows(&samples.timestamps, hold_ms).enumerate();
         let presence = windows.map(|(index, window)| match samples.values[window].last() {
             Some(last) => f64::from(last.to_bits() != STALE_NAN_BITS),
-            // The last sample of the series may be older than what was read.
+            // It is unknown whether the series exists at this point, because its last sample may be older than the
+            // range that was read.
             None if self.time_ms(index) - hold_ms < self.read_from_ms() => f64::NAN,
             None => 0.0,
         });
         presence.collect()
     }
 
-    /// The increase of a counter per second, with its resets undone.
+    /// Returns the increase of a counter per second at each point, corrected for counter resets.
     pub(super) fn rates(&self, samples: &SampleColumns, window_ms: i64) -> Vec<f64> {
         let mut times = Vec::with_capacity(samples.len());
         let mut totals = Vec::with_capacity(samples.len());

@@ -172,7 +172,7 @@ impl Family {
     }
 }
 
-/// What `histogram_quantile` gives for the point `at`. The buckets are cumulative, sorted, and end with `+Inf`.
+/// Computes `histogram_quantile` at the point `at`. The buckets are cumulative, sorted, and end with `+Inf`.
 fn classic_quantile(rank: f64, buckets: &[(f64, Box<[f32]>)], at: usize) -> f64 {
     let wanted = buckets
         .last()

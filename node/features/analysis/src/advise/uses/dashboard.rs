@@ -38,7 +38,8 @@ pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
             _ => Reading::of(query.text, &variables),
         };
         if query.is_foreign {
-            // The braces of LogQL select no metrics. Names still count, as an unknown plugin may speak PromQL.
+            // Keep only the names, because the selectors in LogQL's braces select no metrics. Names still count,
+            // because a data source plugin of an unknown type may use PromQL.
             reading
                 .selections
                 .retain(|(selection, _)| matches!(selection, Selection::Name(_)));

@@ -35,10 +35,11 @@ const SELECTION_BYTES: usize = 256;
 /// The most labels that are tracked for a metric. If more are needed, all of its labels count as needed.
 const MAX_LABELS: usize = 32;
 
-/// The description of a dashboard, a rule or a view, phrased for a message.
+/// A user of a metric, which is a dashboard, a rule or a view of the web UI. The text describes that user for a
+/// message.
 type User = Arc<str>;
 
-/// What is needed of a metric, and by whom. Only one user is kept for each need.
+/// What the users of a metric need from it. For each need, only one of the users is remembered.
 #[derive(Debug, Clone)]
 pub(super) struct Use {
     pub user: User,
@@ -130,7 +131,8 @@ impl Mentions {
         for reading in templates.flat_map(|text| template::readings(text)) {
             self.add(&parsed.in_words().into(), &reading, &Reading::default())?;
         }
-        // `Rules::inputs` already covers the names and selectors of the expression. Only a read of all series is left.
+        // `Rules::inputs` already covers the names and selectors of the expression. So only an expression that reads
+        // all series has to be recorded here.
         if Read::of_expr(&parsed.expr).contains(&Read::Everything) {
             self.of_unknown.insert(parsed.in_words().into());
         }
@@ -182,7 +184,7 @@ impl Mentions {
                 Err(error) if error.code == ErrorCode::NotFound => {}
                 Err(error) => return Err(error),
             }
-            // Otherwise the timeout could not end this loop.
+            // Yield, because the request's timeout couldn't otherwise interrupt this loop.
             tokio::task::yield_now().await;
         }
         Ok(())
@@ -231,8 +233,8 @@ impl Uses {
         Ok(uses)
     }
 
-    /// Matches the mentions with the metrics in `names`. Also returns the selectors without a name, whose metrics only
-    /// the index knows.
+    /// Matches the mentions with the metrics in `names`. Also returns the selectors without a metric name, because
+    /// their metrics have to be looked up in the index.
     fn of(
         mentions: Mentions,
         names: &BTreeSet<String>,

@@ -24,9 +24,9 @@ pub(in crate::advise) const COUNTING: [&str; 5] = [
 ];
 /// The functions that commute with a sum: `sum(f(x))` equals `f` applied to the sum of the series.
 const ADDITIVE: [&str; 3] = ["rate", "irate", "increase"];
-/// The keywords that a list of labels may follow.
+/// The keywords that may be followed by a list of labels.
 const GROUPING: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "group_right"];
-/// The keywords that an operand follows.
+/// The keywords that are followed by an operand.
 const OPERATORS: [&str; 5] = ["and", "or", "unless", "bool", "atan2"];
 
 /// The metrics that a selector may read.
@@ -114,7 +114,8 @@ impl Reading {
             self.label(label, variables);
         }
         let end = at + 1 + list.len();
-        // Without a closing parenthesis, the list may have swallowed the name of a metric.
+        // If the closing parenthesis is missing, the list's tokens are read again, because one of them may be the name
+        // of a metric.
         if tokens.get(end) == Some(&Token::Sign(')')) {
             end
         } else {
@@ -127,7 +128,7 @@ impl Reading {
             if label.contains(ANY) {
                 self.labels.insert(ANY.into());
             } else if has_reference(written) {
-                // A variable may hold several labels, or whole matchers.
+                // The expanded text is tokenized, because a variable may hold several labels, or whole matchers.
                 self.labels
                     .extend(tokens(&label).iter().filter_map(text_of).map(str::to_owned));
             }
@@ -194,7 +195,8 @@ impl Reading {
                 found.push(selection(&text, MatchOp::Eq));
             }
         }
-        // In `metric[[range]]`, the author has forgotten a pair of brackets.
+        // In `metric[[range]]`, the double brackets look like a variable, but may be a mistyped range. So `metric`
+        // counts as a name too.
         if let Some(Piece::Literal(name)) = pieces(word).next().filter(|_| word.contains("[[")) {
             found.push(Selection::Name(name.to_owned()));
         }
@@ -291,9 +293,9 @@ fn names(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selecti
     found
 }
 
-/// Returns what a selector may read if its metric name is absent or unknown. If its only restriction is a variable of
-/// unknown value, the result has two parts: the metrics that match the variable's values as saved in the dashboard's
-/// file, and `Selection::Unknown`.
+/// Returns what a selector may read if its metric name is absent or unknown. If the selector's only restriction is a
+/// variable of unknown value, the result has two parts. The first is the metrics that match the values of the variable
+/// that are saved in the dashboard's file. The second is `Selection::Unknown`.
 fn without_name(conditions: &[Condition<'_>], variables: &Variables<'_>) -> Vec<Selection> {
     let mut certain = Vec::new();
     let mut saved = Vec::new();

@@ -4,7 +4,7 @@ use super::query::{Reading, Selection};
 use super::tokens::{is_quote, string_at};
 use super::variables::{ANY, Variables};
 
-/// If the template calls `query`, each of its strings counts as a query.
+/// Returns what the template may read. If the template calls `query`, each of its strings counts as a query.
 pub(super) fn readings(template: &str) -> Vec<Reading> {
     let (code, strings) = actions(template);
     if !code
@@ -51,8 +51,8 @@ fn actions(mut template: &str) -> (String, Vec<String>) {
     (code, strings)
 }
 
-/// Marks the unknown parts of a string with `ANY`. These are the verbs that `printf` fills in, and each end of the
-/// string that has a `_` or `:`, because `print` may continue a name there.
+/// Marks the unknown parts of a string with `ANY`. The format verbs that `printf` fills in are unknown. If the string
+/// begins or ends with `_` or `:`, that end is marked too, because `print` may continue a metric name there.
 fn with_gaps(string: &str) -> String {
     let is_joint = |sign: char| sign == '_' || sign == ':';
     let mut query = String::new();
@@ -60,7 +60,7 @@ fn with_gaps(string: &str) -> String {
     query.extend(string.starts_with(is_joint).then_some(ANY));
     while let Some(sign) = signs.next() {
         match sign {
-            // A `%` that is followed by a space is PromQL's operator.
+            // A `%` begins a format verb, unless it is followed by a space, which makes it PromQL's operator.
             '%' if !signs.as_str().starts_with(' ') => {
                 match signs.find(|verb| verb.is_alphabetic() || *verb == '%') {
                     Some('%') | None => query.push('%'),

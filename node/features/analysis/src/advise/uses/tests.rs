@@ -282,7 +282,7 @@ fn add_metrics_below(path: &Path, found: &mut BTreeSet<String>) {
         let entries = std::fs::read_dir(path).unwrap();
         return entries.for_each(|entry| add_metrics_below(&entry.unwrap().path(), found));
     }
-    // The types of the HTTP API are generated, and exist only after `make check`.
+    // Skip the types of the HTTP API, because they are generated and exist only after `make check`.
     if path.ends_with("openapi.d.ts") {
         return;
     }

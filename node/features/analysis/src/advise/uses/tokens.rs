@@ -8,7 +8,7 @@ use super::variables::ANY;
 
 #[derive(Debug, PartialEq)]
 pub(super) enum Token<'q> {
-    /// A name, a keyword or a number, which may have references to variables.
+    /// A name, a keyword or a number. It may contain references to variables.
     Word(&'q str),
     /// The value of a string.
     Text(String),
@@ -16,7 +16,8 @@ pub(super) enum Token<'q> {
     Range(&'q str),
     Match(MatchOp),
     Sign(char),
-    /// A quote that nothing closes. Any earlier string may have been meant as code.
+    /// A quote that is never closed. The quotes may be paired wrongly, so any earlier string may have been meant as
+    /// code.
     StrayQuote,
 }
 
@@ -78,7 +79,8 @@ fn range_at(query: &str) -> Option<&str> {
     rest.starts_with(']').then_some(range)
 }
 
-/// The value and the length of the string with which a text begins. PromQL and Go write strings alike.
+/// Returns the value and the length of the string literal at the start of `text`. PromQL and Go have the same syntax
+/// for strings.
 pub(super) fn string_at(text: &str) -> Option<(String, usize)> {
     let mut signs = text.char_indices();
     let (_, quote) = signs.next().filter(|(_, sign)| is_quote(*sign))?;
@@ -89,7 +91,7 @@ pub(super) fn string_at(text: &str) -> Option<(String, usize)> {
             _ => {}
         }
     };
-    // A string with a wrong escape still names what its author meant.
+    // A string with an invalid escape is taken literally, because it still contains the names that its author meant.
     let value = match read_quoted(&text[..=end]) {
         Ok((value, _)) => String::from_utf8_lossy(&value).into_owned(),
         Err(_) => text[1..end].to_owned(),

@@ -1,4 +1,4 @@
-//! The texts that a part of a query can become when the variables of its dashboard are filled in.
+//! Expands a part of a query into the texts that it can become when the variables of its dashboard are filled in.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -51,7 +51,7 @@ impl<'a> Variables<'a> {
     }
 
     /// Combines the values of the variables in `text`. With `closes_numbers`, a variable whose known values are all
-    /// numbers is assumed to have no others.
+    /// numbers is assumed to have no other values.
     fn combine(&self, text: &str, depth: usize, closes_numbers: bool) -> Option<Vec<String>> {
         let mut all = vec![String::new()];
         for piece in pieces(text) {

@@ -27,7 +27,8 @@ pub(super) const READERS: [(&str, &[&str]); 6] = [
         "the built-in dashboard Processes",
         &["process_(cpu_seconds_total|resident_memory_bytes|(open|max)_fds|start_time_seconds)"],
     ),
-    // Grafana's service graph and Jaeger's dependencies read these too, whoever computes them.
+    // Grafana's service graph and Jaeger's dependency view read these metrics too, whether Quorate or another program
+    // computes them.
     ("the service map", &["traces_(spanmetrics|service_graph)_.*"]),
     ("the web UI", &["quorate_.*", "target_info"]),
 ];
