@@ -9,7 +9,7 @@ use quorate_context::Context;
 use quorate_proto::ErrorCode;
 use quorate_query::Value;
 
-/// Explains values with the caller's own limits, as one query.
+/// Explains values. An explanation counts as one query, and is subject to the caller's limits.
 pub struct Explainer {
     query: Arc<dyn QueryApi>,
 }
@@ -40,7 +40,7 @@ impl Explainer {
             read,
         };
         let response = self.query.instant(caller, instant).await?;
-        // Sorting many series takes too long for an async worker.
+        // Use a blocking thread, because sorting many series takes too long for an async worker.
         let explain = move || {
             let _memory = response.memory;
             let Value::Vector(samples) = response.value else {

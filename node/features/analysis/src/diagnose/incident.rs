@@ -1,4 +1,5 @@
-//! Finds the change in a series that a given time refers to, and the points around it that no other change disturbs.
+//! Finds the change in a series that a given time refers to. Also finds the range of points around that change which no
+//! other change disturbs.
 
 use std::ops::Range;
 
@@ -7,29 +8,30 @@ use super::shape::{self, Shift};
 
 /// The smallest tolerance, in points, within which a change counts as being at a given point.
 pub(super) const MIN_SLACK: usize = 3;
-/// The fewest points that show what is usual for a series. Two changes also count as separate only with this many
-/// points between them.
+/// The minimum number of points that shows the usual level of a series. It is also the minimum distance at which two
+/// changes count as separate.
 pub(super) const MIN_HISTORY: usize = 12;
-/// How exactly a user knows the time of a change.
+/// The precision with which a user is assumed to know the time of a change.
 const EXACT_MS: i64 = 90_000;
-/// A change that is further than this from the given time is not the one that was meant.
+/// The maximum distance between the given time and the change that the user means by it.
 const NEAR_MS: i64 = 300_000;
 /// The `Shift::surprise` at which certainty is capped. Beyond it, one change is no more certain than another.
 const STRONG_SURPRISE: f64 = 6.0;
-/// The most earlier changes that are skipped.
+/// The maximum number of earlier changes that the search skips on its way to the given time.
 const MAX_EARLIER: usize = 4;
 
-/// The time that is to be explained. All fields but `among` are in points of a grid.
+/// The time that a diagnosis explains, and the tolerances around it. All fields except `among` are measured in points
+/// of a grid.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Focus {
     pub(super) anchor: usize,
-    /// A change within this distance is at that time.
+    /// A change within this distance of `anchor` counts as happening at that point.
     pub(super) exact: usize,
-    /// A change within this distance may still be the one that was meant.
+    /// A change within this distance of `anchor` may still be the change that the user means.
     pub(super) near: usize,
     /// How long the series takes to follow a change, such as the range of a rate.
     pub(super) delay: usize,
-    /// How many series are searched. The more there are, the larger the changes that their noise produces by chance.
+    /// The number of series that are searched. Among more series, noise produces larger changes by chance.
     pub(super) among: usize,
 }
 
@@ -45,7 +47,8 @@ impl Focus {
         }
     }
 
-    /// How far an onset is from the time, beyond what the delay explains.
+    /// Returns the distance between `onset` and `anchor`, in points. For an onset before `anchor`, `delay` is
+    /// subtracted.
     pub(super) fn distance(&self, onset: usize) -> usize {
         match self.anchor.checked_sub(onset) {
             Some(earlier) => earlier.saturating_sub(self.delay),
@@ -65,18 +68,19 @@ pub(super) struct Incident {
 }
 
 impl Incident {
-    /// Finds the change that exceeds the noise and is nearest to the time, however large other changes are.
+    /// Finds the change nearest to the focus that exceeds the noise, even if other changes are larger.
     pub(super) fn find(values: &[f64], focus: Focus) -> Option<Incident> {
         let mut found = Incident::nearest(values, 0, focus)?;
-        // An earlier change makes the past look noisy, and so hides a smaller one.
+        // An earlier change makes the past look noisy, and so hides a smaller change after it. Search again after each
+        // change that is found.
         for _ in 0..MAX_EARLIER {
             match found.next(values, focus) {
                 Some(next) => found = next,
                 None => break,
             }
         }
-        // A change that is nearer to the beginning of the series than to the time is part of the startup, like a cache
-        // that fills.
+        // Ignore a change that is nearer to the beginning of the series than to the focus. Such a change is part of the
+        // startup, like a cache that fills.
         let is_start = values[0].is_nan()
             && found.calm.start == 0
             && found.shift.during.start < focus.anchor
@@ -95,7 +99,8 @@ impl Incident {
         let mut calm = shape::only(values, part.clone());
         let mut shift = Shift::find(&calm, at, slack)?;
         if let Some(previous) = shift.previous(&calm, MIN_HISTORY) {
-            // The other series may recover later than this one.
+            // Begin a little after the previous change has ended, because the other series may recover from it later
+            // than this series.
             part.start = previous + (shift.during.start - previous) / 4;
             calm[..part.start].fill(f64::NAN);
             shift = Shift::find(&calm, shift.during.start, MIN_SLACK)?;
@@ -115,8 +120,8 @@ impl Incident {
         })
     }
 
-    /// Finds the largest change at the time, the largest around it, and the largest anywhere from the point `from` on,
-    /// and returns the nearest of them.
+    /// Finds three changes from the point `from` on: the largest at the focus, the largest near the focus, and the
+    /// largest anywhere. Returns the change that is nearest to the focus.
     fn nearest(values: &[f64], from: usize, focus: Focus) -> Option<Incident> {
         let found = [MIN_SLACK, focus.near, values.len()]
             .into_iter()
@@ -157,8 +162,8 @@ impl Incident {
             && next.shift.surprise < STRONG_SURPRISE
             && (next.shift.after - next.shift.before).abs() < (after - before).abs() / 4.0;
         // Even a series that wanders is calm over some short stretch, so a later change can look clear against a short
-        // baseline. So the points up to this change are left out only if this change is at least as certain as the
-        // later one.
+        // baseline. The points up to this change are therefore dropped from the baseline only if this change is at
+        // least as certain as the later change.
         let is_meant = next.distance < self.distance
             && self.certainty() >= next.certainty()
             && next.shift.baseline >= MIN_HISTORY.max(focus.delay)
@@ -168,8 +173,8 @@ impl Incident {
         is_meant.then_some(next)
     }
 
-    /// Returns this change, measured without a far larger one that follows after the time. Returns `None` if no such
-    /// change follows.
+    /// If a far larger change follows after the focus, measures this change again on the points before the larger
+    /// change. Returns `None` if no such change follows.
     fn before_larger(&self, values: &[f64], focus: Focus) -> Option<Incident> {
         let onset = self.shift.during.start;
         let len = values.len();
@@ -198,7 +203,7 @@ impl Incident {
         during.len() == 1 && values[during.end..].iter().any(|value| !value.is_nan())
     }
 
-    /// Whether the series is still changed at the time, or was so shortly before.
+    /// Whether the change is still in progress at the focus, or ended shortly before it.
     pub(super) fn lasts(&self, focus: Focus) -> bool {
         let during = &self.shift.during;
         (during.start..during.end + focus.near).contains(&focus.anchor)

@@ -75,7 +75,7 @@ const KINDS: [(Kind, &[&str]); 4] = [
 /// Words in a name that show that a metric of [`Kind::Errors`] measures success, not failure.
 const GOOD_WORDS: [&str; 6] = ["up", "availability", "success", "successful", "health", "healthy"];
 const TIME_UNITS: [&str; 5] = ["seconds", "milliseconds", "ms", "microseconds", "nanoseconds"];
-/// Words of the labels that name a service.
+/// A label whose name has one of these words identifies a service.
 const SERVICE_WORDS: [&str; 11] = [
     "service",
     "microservice",
@@ -89,11 +89,11 @@ const SERVICE_WORDS: [&str; 11] = [
     "workload",
     "function",
 ];
-/// Words of the labels that name a service or a group of them.
+/// A label whose name has one of these words identifies a service or a group of services.
 const SCOPE_WORDS: [&str; 3] = ["job", "namespace", "cluster"];
-/// Words of the labels that name where a service runs.
+/// A label whose name has one of these words says where a service runs.
 const INSTANCE_WORDS: [&str; 5] = ["instance", "pod", "host", "hostname", "node"];
-/// Labels that choose among the statistics of one measurement.
+/// Labels that only distinguish the statistics of one measurement, such as its quantiles.
 const STATISTICS: [&str; 7] = [NAME, "le", "quantile", "percentile", "statistic", "stat", "agg"];
 
 fn words(name: &str) -> impl Iterator<Item = &str> {
@@ -139,12 +139,12 @@ pub(super) fn kind<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> 
     }
 }
 
-/// What the quantiles and the mean of a histogram or a summary with these labels measure.
+/// Returns what is measured by the quantiles and the mean of a histogram or a summary with these labels.
 pub(super) fn kind_of_distribution(labels: &Labels) -> Kind {
     kind(labels.iter().chain([("quantile", "")]))
 }
 
-/// Whether it is bad news that a series with these labels exists.
+/// Whether a series with these labels counts failures, so that its mere existence indicates a problem.
 pub(super) fn counts_failures(labels: &Labels) -> bool {
     kind(labels) == Kind::Errors && !measures_success(labels.get(NAME).unwrap_or_default())
 }
@@ -184,7 +184,7 @@ impl Component {
         let those = |keep: &dyn Fn(&str) -> bool| labels.filter(|name| str::from_utf8(name).is_ok_and(keep));
         let service = those(&|name| has_word(name, &SERVICE_WORDS) || has_word(name, &SCOPE_WORDS));
         let instance = if service.is_empty() {
-            // Without a known label, any label may name the component.
+            // No label is known to name a service, so any label may name the component.
             those(&|name| !STATISTICS.contains(&name))
         } else {
             those(&|name| has_word(name, &INSTANCE_WORDS))

@@ -63,7 +63,8 @@ impl Measurer {
             if piece.as_ref().is_some_and(|piece| !piece.is_count()) {
                 return piece;
             }
-            // A rate that is missing because of an unusable value is not 0.
+            // Don't fill in zeros if the series has an unusable value, such as NaN. A rate that is missing for that
+            // reason is not 0.
             if samples.timestamps.first()? - hold_ms > self.grid.start_ms
                 && unusable::first(&samples.timestamps, &samples.values).is_none()
             {
@@ -116,13 +117,13 @@ impl Measurer {
             falls += usize::from(pair[1] < pair[0]);
         }
         match family {
-            // Gauges have such names too, but they fall about as often as they rise.
+            // A gauge may be named like a counter, so check the samples too. A gauge falls about as often as it rises.
             Some(_) => falls == 0 || (falls == 1 && resets == 1) || falls * 5 <= rises,
             None => falls == resets && falls <= 2 && rises * 4 >= samples.len() * 3,
         }
     }
 
-    /// Whether a series holds the time of something that happens again and again, in seconds or milliseconds.
+    /// Whether the values of a series are the timestamps of a recurring event, in seconds or milliseconds.
     fn is_timestamp(&self, samples: &SampleColumns) -> bool {
         let range_ms = self.grid.read_from_ms() as f64..=self.grid.end_ms() as f64;
         let is_recent = |value: &f64| range_ms.contains(value) || range_ms.contains(&(value * 1e3));

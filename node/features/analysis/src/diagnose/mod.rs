@@ -59,7 +59,7 @@ use subject::{DEFAULT_INTERVAL_MS, SubjectQuery};
 const MAX_SERIES: usize = 250_000;
 /// The maximum number of threads that compare series. More would only wait for the single thread that reads.
 const MAX_THREADS: usize = 4;
-/// The longest `before` and `after`.
+/// The maximum of the parameters `before` and `after`.
 const MAX_REACH_DAYS: i64 = 7;
 /// The most selectors in `match[]`.
 const MAX_SELECTORS: usize = 16;
@@ -101,7 +101,7 @@ struct Options {
     after_ms: Option<i64>,
     matches: Vec<String>,
     read: ReadOptions,
-    /// Whether the lines and spans of the subject are sought. A notification has no time for that.
+    /// Whether to search for the subject's lines and spans. A notification has no time for that search.
     finds_related: bool,
 }
 
@@ -202,8 +202,8 @@ impl Diagnoser {
             Ok(found) => (Some(found.reference), found.grid, found.doubt),
             Err(missing) => {
                 let mut doubt = has_subject.then(|| missing.doubt(time_ms));
-                // An alert that was sent from elsewhere has no expression. It is treated like a bare time, with a
-                // warning instead of a doubt.
+                // An alert that was sent from elsewhere has no expression. So only its time is diagnosed, and the
+                // result gets a warning instead of a doubt.
                 let unremarkable = doubt.take_if(|_| missing == Missing::Expression);
                 warnings.extend(unremarkable.map(|doubt| doubt.message));
                 (None, grid_around(&request, &sets, time_ms).await?, doubt)
@@ -412,8 +412,8 @@ fn merged<'a>(sets: impl Iterator<Item = &'a Labels>) -> Labels {
     all.build()
 }
 
-/// Returns the grid for a diagnosis without a subject. By default, it covers 160 sample intervals before `time_ms`, but
-/// at least ten minutes, and a quarter of that duration after `time_ms`.
+/// Returns the grid for a diagnosis without a subject. By default, it begins 160 sample intervals before `time_ms`, but
+/// at least ten minutes before. It extends a quarter as far after `time_ms`.
 async fn grid_around(request: &Request, sets: &[Vec<Matcher>], time_ms: i64) -> Result<Grid, ApiError> {
     let intervals = request.intervals(sets, time_ms).await?;
     let interval_ms = intervals.map_or(DEFAULT_INTERVAL_MS, |intervals| intervals.short_ms);

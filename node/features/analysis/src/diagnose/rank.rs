@@ -1,8 +1,8 @@
-//! Keeps the best candidates, and orders them so that the first lines of the ranking differ from each other. Candidates
-//! that say the same are *folded*: they share one line, which shows the best of them.
+//! Keeps the best candidates, and orders them so that the first lines of the ranking differ from each other. Redundant
+//! candidates are *folded*: they share one line, which shows the best of them.
 //!
-//! Series of different services are never folded: a caller changes just as the component that it calls does. Without a
-//! label that names a service, any label may name one, so only copies are folded.
+//! Series of different services are never folded, although a caller changes just like the component that it calls. If
+//! no label is known to name the service, any label may name it, so such series are folded only if they are copies.
 
 use std::collections::HashMap;
 
@@ -16,29 +16,33 @@ use super::score::{Candidate, Reference};
 use super::shape::{self, Shift};
 use super::signal::Measure;
 
-/// The lines of the ranking are folded and pruned when there are this many.
+/// The number of lines at which the ranking is folded and pruned.
 const MAX_UNFOLDED: usize = 4_096;
 /// How many lines of the ranking are kept: in total, per metric, per service, and per component.
 const MAX_KEPT: [usize; 4] = [1_000, 200, 200, 50];
-/// A candidate is compared with this many of the best lines that it could be folded into.
+/// The maximum number of lines that a candidate is compared with in order to fold it. The best eligible lines are
+/// tried.
 const MAX_TRIED: usize = 12;
-/// The most queries of folded series that a line lists.
+/// The maximum number of folded series whose queries a line lists.
 const MAX_SIMILAR: usize = 10;
-/// The correlation from which two series of the same component and kind are folded into one line.
+/// The minimum correlation at which two series of the same component and kind are folded into one line.
 const ALIKE: f64 = 0.8;
-/// The correlation from which two series at about the same levels are duplicates.
+/// The minimum correlation at which two series with about the same levels are duplicates.
 const DUPLICATE: f64 = 0.9;
-/// Two series are copies if no points differ by more than this share of the change.
+/// Two series are copies if they differ at every point by at most this share of the change's size.
 const COPY_TOLERANCE: f64 = 0.01;
-/// The weight of the component that the subject itself describes.
+/// The factor for the score of a line about the subject's own component.
 const OWN_WEIGHT: f64 = 0.75;
-/// The weight that is applied once for each line that a component already has.
+/// A line's score is multiplied by this factor for each line of the same component that ranks above it.
 const COMPONENT_WEIGHT: f64 = 0.5;
-/// The weight that is applied once for each line that another instance of the service already has.
+/// A line's score is multiplied by this factor for each line that ranks above it and is about another instance of the
+/// same service.
 const SERVICE_WEIGHT: f64 = 0.85;
-/// One metric may have this many lines at full weight, because it often shows a culprit and its callers.
+/// The number of lines that one metric may have without a penalty. One metric often shows both a culprit and its
+/// callers.
 const FREE_METRIC_LINES: usize = 3;
-/// The weight that is applied for the last of a metric's `FREE_METRIC_LINES`, and again for each further line.
+/// The factor for the scores of a metric's remaining lines. It is applied once the metric has `FREE_METRIC_LINES` lines
+/// in the result, and again for each further line.
 const METRIC_WEIGHT: f64 = 0.6;
 
 /// The series that are folded into a line.
@@ -106,7 +110,7 @@ impl Ranking {
         }
     }
 
-    /// Forgets the candidates that `keep` refuses.
+    /// Removes the candidates for which `keep` returns false.
     pub(super) fn retain(&mut self, keep: impl Fn(&Candidate) -> bool) {
         self.lines.retain(|line| keep(&line.head));
     }
@@ -163,7 +167,7 @@ impl Ranking {
         }
     }
 
-    /// The subject with its duplicates, and the first `limit` changes.
+    /// Returns the subject with its duplicates, and the first `limit` changes.
     pub(super) fn finish(
         mut self,
         subject: Option<&Reference>,
@@ -216,8 +220,8 @@ fn may_be_alike(candidate: &Candidate, kept: &Candidate) -> bool {
     candidate.kind == kept.kind || candidate.signal.measure == Measure::Presence
 }
 
-/// Whether two signals correlate enough to share a line. Opposite changes are not alike, unless one signal is a value
-/// and the other the existence of a series, where the direction means nothing.
+/// Whether two signals correlate enough to share a line. Changes in opposite directions are not alike. The exception is
+/// a value compared with the presence of a series, because the direction means nothing then.
 fn is_alike(a: &Candidate, b: &Candidate) -> bool {
     let is_mixed = (a.signal.measure == Measure::Presence) != (b.signal.measure == Measure::Presence);
     shape::correlation(&a.signal.values, &b.signal.values)

@@ -106,7 +106,7 @@ impl Request {
     }
 }
 
-/// Runs `work` on a thread where it may take long.
+/// Runs `work` on a thread for blocking work.
 pub(super) fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> impl Future<Output = Result<T, ApiError>> {

@@ -1,4 +1,5 @@
-//! Streams the tenant's series past the scorer. One thread reads while others compare, and only the best are kept.
+//! Streams the tenant's series through the scorer. One thread reads while other threads compare, and only the best
+//! candidates are kept.
 
 use std::sync::Arc;
 
@@ -22,21 +23,22 @@ use super::signal::{Measure, Signal, matcher};
 use super::turnover::{Note, Turnover};
 use super::unusable::{self, Unusable};
 
-/// The labels that make a series near to the subject, the most significant first.
+/// The labels that decide how closely a series is related to the subject, the most significant first.
 const NEAR: [&str; 5] = ["instance", "pod", "service", "job", "namespace"];
 /// How many histograms a thread takes at a time. A canceled diagnosis stops at the end of such a batch.
 const FAMILIES_PER_TASK: usize = 256;
 /// The beginning or end of a series doesn't count as a change if it is this close to the beginning or end of all
 /// scanned data.
 const EDGE_MS: i64 = 30_000;
-/// A scan may read this many times the samples that a query may hold, because it holds only a few at a time.
+/// The sample limit of a scan, as a multiple of the limit of a query. A scan may read more because it holds only a few
+/// samples at a time.
 const SAMPLES_FACTOR: u64 = 4;
 
 /// The bounds of a scan.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ScanLimits {
     pub(super) max_series: usize,
-    /// `read.max_samples`, which a stream of series does not apply itself.
+    /// The value of `read.max_samples`. The scan has to enforce it, because a stream of series doesn't.
     pub(super) max_samples: u64,
     pub(super) threads: usize,
 }
@@ -128,7 +130,8 @@ pub(super) async fn scan(
     let (stands_out, (subject, changes)) = blocking(move || {
         let mut ranking = std::mem::take(&mut *comparison.ranking.lock());
         let subject = comparison.scorer.subject.as_ref();
-        // Without a subject the range may reach beyond the data, where all series seem to appear or to vanish.
+        // Without a subject, the range may extend beyond the data. All series then seem to appear or to vanish at the
+        // edge of the data, so drop such candidates.
         ranking.retain(|candidate| {
             let onset_ms = grid.time_ms(candidate.shift.during.start);
             let is_at_edge = onset_ms - edge_ms <= progress.first_ms || onset_ms > progress.last_ms;

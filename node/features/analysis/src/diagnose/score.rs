@@ -1,7 +1,8 @@
-//! Scores how well the change of a signal matches the subject, or a bare time.
+//! Scores how well the change of a signal matches the subject. A diagnosis without a subject has only a time to match,
+//! which is called a *bare time*.
 //!
-//! A score is a correlation times weights of at most 1. The correlation needs no threshold and no unit. The weights
-//! decide among the many series that correlate about equally well in an incident.
+//! A score is a correlation multiplied by weights of at most 1. The correlation needs no threshold and no unit. The
+//! weights decide among the many series that correlate about equally well in an incident.
 
 use std::ops::Range;
 
@@ -15,20 +16,22 @@ use super::meaning::{self, Component};
 use super::shape::{self, Shift};
 use super::signal::{Measure, Signal, Statistic};
 
-/// A signal that correlates less is not looked at further.
+/// The minimum correlation for a signal to be examined further.
 const MIN_CORRELATION: f64 = 0.3;
-/// A signal with a lower score is not listed.
+/// The minimum score for a signal to be listed.
 const MIN_SCORE: f64 = 0.2;
-/// A change loses up to 70 % of its score for a low `Shift::surprise`. At this surprise, it loses half of that.
+/// The `Shift::surprise` at which a change loses 35 % of its score. With a lower surprise, it loses up to 70 %.
 const HALF_SURPRISE: f64 = 3.0;
-/// The weight of a series that is merely new. It fits any step perfectly, and series begin all the time.
+/// The weight of a series whose only change is that it is new. Such a series fits any step perfectly, and new series
+/// appear all the time.
 const NEW_WEIGHT: f64 = 0.5;
 /// A change by less than this share of its level loses up to half of its weight.
 const SLIGHT: f64 = 0.05;
-/// A signal that correlates this well changed with the subject, even if a gradual change has no common onset.
+/// The minimum correlation at which a signal counts as having changed with the subject even if their onsets differ, as
+/// they may in a gradual change.
 const CLOSE_CORRELATION: f64 = 0.8;
 
-/// The subject on the grid.
+/// The subject's values on the grid, which signals are compared with.
 #[derive(Debug, Clone)]
 pub(super) struct Reference {
     pub(super) labels: Labels,
@@ -62,7 +65,7 @@ pub(super) struct Candidate {
 pub(super) struct Scorer {
     pub(super) grid: Grid,
     pub(super) time_ms: i64,
-    /// `None` for a bare time.
+    /// The subject, or `None` for a bare time.
     pub(super) subject: Option<Reference>,
     /// The onset of the subject, or the bare time.
     pub(super) focus: Focus,
@@ -80,7 +83,7 @@ struct Match {
 impl Scorer {
     pub(super) fn new(grid: Grid, time_ms: i64, subject: Option<Reference>) -> Scorer {
         let focus = match &subject {
-            // A rate shows a step at the latest after half of its window, so that is the delay.
+            // The delay is half of the window, because a rate shows a step after that time at the latest.
             Some(subject) => Focus::new(
                 grid,
                 grid.time_ms(subject.shift.during.start),
@@ -100,9 +103,10 @@ impl Scorer {
     pub(super) fn score(&self, mut signal: Signal) -> Option<Candidate> {
         match (signal.measure, self.distant_beginning(&signal)) {
             (_, None) => {}
-            // The beginning of the series is ignored, but it may still vanish at the time.
+            // Ignore the beginning of the series, but keep the signal, because the series may still vanish at the
+            // focus.
             (Measure::Presence, Some(began)) => signal.values[..began].fill(f64::NAN),
-            // This is a `RateOrZero` signal. The counter's plain `Rate` signal covers what it has done since it began.
+            // Drop this `RateOrZero` signal. The counter's plain `Rate` signal covers the time since the counter began.
             (_, Some(_)) => return None,
         }
         if !shape::varies(&signal.values) {
@@ -134,7 +138,7 @@ impl Scorer {
                 1.0,
                 (is_timely && lasts) || correlation.abs() >= CLOSE_CORRELATION,
             ),
-            // A distant change is moved down the list, and not off it, because the user's time may be wrong.
+            // A distant change ranks lower but stays in the list, because the user's time may be wrong.
             None => (shape::nearness(distance, self.focus.exact), is_timely && lasts),
         };
         Some(Candidate {
@@ -166,7 +170,8 @@ impl Scorer {
     fn with_subject(&self, signal: &Signal, subject: &Reference) -> Option<Match> {
         let values = &signal.values;
         let direct = shape::correlation(values, &subject.values)?;
-        // A subject such as `rate(x[5m])` turns a step into a ramp, so the signal is also tried after the same delay.
+        // A subject such as `rate(x[5m])` turns a step into a ramp. So also correlate the signal after smoothing it
+        // over the same window.
         let width = (subject.window_ms / self.grid.step_ms) as usize;
         let delayed =
             (width > 2).then(|| shape::correlation(&shape::smoothed(values, width), &subject.values));
@@ -197,7 +202,7 @@ impl Scorer {
     fn with_time(&self, signal: &Signal) -> Option<Match> {
         let values = &signal.values;
         let len = self.grid.len;
-        // Most series have nothing but noise, and this is cheaper than the search.
+        // Most series have nothing but noise, and this check is cheaper than the full search.
         let has_change = |slack| {
             Shift::find(values, self.focus.anchor, slack).is_some_and(|shift| shift.is_beyond_noise(1))
         };
@@ -231,7 +236,8 @@ impl Scorer {
 
     /// The weight of what a signal measures, and of the relative size of its change.
     fn weight(&self, measure: Measure, kind: Kind, shift: &Shift, correlation: f64) -> f64 {
-        // An availability that falls from 100 to 97 % has changed much, though its relative change is small.
+        // Errors always count as a full-size change. A fall in availability from 100 to 97 % is severe, though it is
+        // small in relative terms.
         let size = if kind == Kind::Errors {
             1.0
         } else {
@@ -241,14 +247,16 @@ impl Scorer {
             Some(subject) => {
                 let of_kind = match kind {
                     // The latency of a service is part of the latency of its callers, so both move in the same
-                    // direction.
+                    // direction. An opposite change is less likely to be the cause.
                     Kind::Latency if subject.kind == kind && correlation < 0.0 => 0.65,
                     _ if kind == subject.kind => 1.0,
-                    // Traffic falls everywhere behind a component that is slow or fails.
+                    // Falling traffic is usually a symptom: it falls everywhere downstream of a component that is slow
+                    // or fails.
                     Kind::Load if shift.after < shift.before => 0.65,
                     _ => 0.85,
                 };
-                // A delay or a failure is diluted on its way to the callers, so it is relatively largest at its source.
+                // Prefer large relative changes. A delay or a failure is diluted on its way to the callers, so it is
+                // largest at its source.
                 of_kind * (0.75 + 0.25 * size)
             }
             None => {
@@ -261,7 +269,8 @@ impl Scorer {
                 of_kind * (0.3 + 0.7 * size)
             }
         };
-        // When a target dies, its `up` says more than any one of its vanished series.
+        // Presence weighs a little less, because the `up` series of a dead target is more informative than any of its
+        // vanished series.
         of_kind_and_size * if measure == Measure::Presence { 0.9 } else { 1.0 }
     }
 }
@@ -291,7 +300,8 @@ fn importance(signal: &Signal, kind: Kind, shift: &Shift) -> f64 {
     } else if kind == Kind::Errors {
         1.0
     } else {
-        // Memory that grows by one page is a step without any noise.
+        // Weigh small changes down. Otherwise, memory that grows by one page would count as a perfect step without any
+        // noise.
         0.5 + 0.5 * (shift.relative() / SLIGHT).min(1.0)
     }
 }
@@ -351,7 +361,8 @@ impl Candidate {
             values,
             ..
         } = &self.signal;
-        // A rate shows a step only when the step is well within its window.
+        // Move the onset back by half of the window, because a rate shows a step only when the step is well within its
+        // window.
         let onset_ms = grid.time_ms(self.shift.during.start) - measure.rate_window_ms() / 2;
         Change {
             onset: seconds(onset_ms.max(grid.start_ms)),

@@ -10,15 +10,16 @@ const MIN_POINTS: usize = 6;
 const MIN_BASELINE: usize = 3;
 /// The widths in points at which a change is looked for. With the wider ones, a small lasting shift beats an outlier.
 const WIDTHS: [usize; 3] = [1, 4, 16];
-/// A change lasts while the series deviates by this share of the change's height.
+/// A change lasts as long as the series deviates from its level by at least this share of the change's height.
 const EDGE: f64 = 1.0 / 3.0;
-/// About this many points at the usual level end a change.
+/// A change ends after about this many points at the usual level.
 const GAP_POINTS: f64 = 3.0;
 /// Differences below this share of a value are rounding errors.
 const PRECISION: f64 = 1e-9;
 /// The threshold for a real change, in standard errors. The noise of one series hardly ever reaches it.
 const BEYOND_NOISE: f64 = 4.5;
-/// The most points of a change that add to its certainty. More don't, because series also wander slowly.
+/// The maximum number of points of a change that add to its certainty. Further points don't count, because series also
+/// wander slowly.
 const MAX_COUNTED_POINTS: usize = 9;
 
 /// A stretch in which a series left its usual level.
@@ -47,8 +48,8 @@ impl Shift {
             peak.max_by(|a, b| or_lowest(excess(&values[*a])).total_cmp(&or_lowest(excess(&values[*b]))))?;
         let start = centre - reach(values[..centre].iter().rev().map(excess));
         let end = centre + 1 + reach(values[centre + 1..].iter().map(excess));
-        // If the change fills most of the range, the median is the changed level, and the stretch that was found is the
-        // time before the change.
+        // If the change fills most of the range, the median is the changed level. The stretch that was found is then
+        // the time before the change, so use the points after it.
         let during = if present(&values[..start]).count() < MIN_BASELINE {
             end..values.len()
         } else {
@@ -74,14 +75,16 @@ impl Shift {
     pub(super) fn is_beyond_noise(&self, among: usize) -> bool {
         let [before, during] =
             [self.baseline, self.during.len().min(MAX_COUNTED_POINTS)].map(|count| count as f64);
-        // This divides the probability by the number of series (Bonferroni).
+        // Raise the threshold so that the probability of a false positive is divided by the number of series
+        // (Bonferroni correction).
         let squared = BEYOND_NOISE.powi(2) + 2.0 * (among.max(1) as f64).ln();
-        // A short baseline may underestimate the noise. This is the first term by which Student's t exceeds the normal limit.
+        // A short baseline may underestimate the noise. So add the first-order term by which the limit of Student's t
+        // exceeds that of the normal distribution.
         let limit = squared.sqrt() * (1.0 + (squared + 1.0) / (4.0 * (before - 1.0)));
         self.surprise / (before.recip() + during.recip()).sqrt() >= limit
     }
 
-    /// Whether the series keeps moving away from its level up to the point `at`, as that of a leak does.
+    /// Whether the series keeps moving away from its level up to the point `at`, as memory usage does during a leak.
     pub(super) fn grows_until(&self, values: &[f64], at: usize) -> bool {
         if !self.during.contains(&at) {
             return false;
@@ -98,7 +101,7 @@ impl Shift {
         third >= MIN_BASELINE && gain(first, second).min(gain(second, last)) > 1.0 / 6.0
     }
 
-    /// The correlation of the series with a rectangle of this shift's extent.
+    /// Returns the correlation of the series with a rectangular pulse that lasts as long as this shift.
     pub(super) fn fit(&self, values: &[f64]) -> f64 {
         let step = (0..values.len()).map(|at| f64::from(self.during.contains(&at)));
         pearson(values.iter().copied().zip(step)).unwrap_or_default()
@@ -109,15 +112,15 @@ impl Shift {
         ((self.after - self.before).abs() / self.after.abs().max(self.before.abs())).min(1.0)
     }
 
-    /// The last point before this shift at which the series was clearly off its level for a while, if that is at least
-    /// `min_gap` points ago.
+    /// Returns the last point of the previous change, which is a stretch in which the series was clearly off its level.
+    /// Only points at least `min_gap` before this shift are searched.
     pub(super) fn previous(&self, values: &[f64], min_gap: usize) -> Option<usize> {
         let baseline = &values[..self.during.start];
         let level = median(baseline)?;
         let deviations: Vec<f64> = baseline.iter().map(|value| (value - level).abs()).collect();
         // Nine median deviations are six standard deviations of normal noise.
         let threshold = (9.0 * median(&deviations)?).max((self.after - level).abs() / 10.0);
-        // A slow change is off the level long before its onset.
+        // A slow change leaves the level long before its onset, so don't mistake its lead-up for a previous change.
         let leads_up = |value: &&f64| (**value - level) * (self.after - level).signum() > threshold;
         let run_up = baseline.iter().rev().take_while(leads_up).count();
         let calm_len = calm_len(baseline, self.after - level).min(baseline.len() - run_up);
@@ -209,8 +212,8 @@ fn noise(values: &[f64]) -> f64 {
     if squares == 0.0 {
         return 0.0;
     }
-    // The variance of the mean of an autoregressive process grows by this factor. It is 3 for a rate, whose windows
-    // overlap by half, so only what is beyond 3 counts.
+    // Autocorrelation inflates the variance of the mean, by the factor `inflation` for an autoregressive process. That
+    // factor is already 3 for a rate, whose windows overlap by half, so it is divided by 3.
     let autocorrelation = (products / squares).min(0.999);
     let inflation = (1.0 + autocorrelation) / (1.0 - autocorrelation);
     (squares / count * (inflation / 3.0).max(1.0)).sqrt()
@@ -230,7 +233,7 @@ pub(super) fn is_straight(values: &[f64]) -> bool {
 
 fn pearson(pairs: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
     let mut pairs = pairs.filter(|(x, y)| !(x + y).is_nan());
-    // Sums are taken from the first pair, so that large values with small differences don't cancel.
+    // Subtract the first pair before summing, so that large values with small differences don't lose their precision.
     let (x0, y0) = pairs.next()?;
     let mut count = 1;
     let mut sx = 0.0;
@@ -254,7 +257,7 @@ fn pearson(pairs: impl Iterator<Item = (f64, f64)>) -> Option<f64> {
     (count >= MIN_POINTS && varies).then(|| correlation.clamp(-1.0, 1.0))
 }
 
-/// At each point that has a value, the mean of the last `width` points.
+/// Returns the moving average over the last `width` points, at each point that has a value.
 pub(super) fn smoothed(values: &[f64], width: usize) -> Vec<f64> {
     let mut sum = 0.0;
     let mut count = 0.0;
@@ -277,7 +280,7 @@ pub(super) fn smoothed(values: &[f64], width: usize) -> Vec<f64> {
     means.collect()
 }
 
-/// Whether a series has different values.
+/// Whether a series is not constant.
 pub(super) fn varies(values: &[f64]) -> bool {
     let mut values = present(values);
     values

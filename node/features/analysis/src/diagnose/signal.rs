@@ -25,7 +25,7 @@ pub(super) enum Measure {
     Native(Statistic, Option<i64>),
 }
 
-/// What is compared of a native histogram.
+/// The statistic of a native histogram that is compared.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Statistic {
     Quantile(f64),
@@ -33,7 +33,7 @@ pub(super) enum Statistic {
     Count,
 }
 
-/// The values of a measure of a series at the points of the grid.
+/// One measure of one series, evaluated at the points of the grid.
 #[derive(Debug, Clone)]
 pub(super) struct Signal {
     /// The labels of the series. For a classic histogram or a summary, the name is the family's, and there is no `le`.
@@ -57,7 +57,7 @@ impl Measure {
         }
     }
 
-    /// PromQL that draws this measure of a series.
+    /// Returns a PromQL query that computes this measure of a series.
     pub(super) fn query(self, labels: &Labels) -> String {
         let over = |suffix: &str, window_ms: i64| {
             let name = format!("{}{suffix}", labels.get(NAME).unwrap_or_default());
@@ -94,9 +94,10 @@ pub(super) fn matcher(op: MatchOp, name: &str, value: &str) -> Matcher {
     Matcher::new(op, name, value).expect("only a regular expression can be invalid")
 }
 
-/// The selector of a series, whatever text its labels have.
+/// Returns the selector of a series. It is valid whatever characters the labels contain.
 pub(super) fn selector(labels: &Labels) -> String {
-    // A name stands before the braces only if the parser reads it as one, which `sum` or `a.b` may not be.
+    // Put the metric name before the braces only if the parser accepts it there. Names such as `sum` or `a.b` may not
+    // parse.
     let is_plain = |name: &&str| {
         name.bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"_:".contains(&byte))

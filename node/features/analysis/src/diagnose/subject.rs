@@ -21,16 +21,17 @@ use super::score::Reference;
 use super::shape::{self, Shift};
 use super::unusable::{self, Unusable};
 
-/// The interval that is assumed if no series shows one.
+/// The sample interval that is assumed if it can't be measured from any series.
 pub(super) const DEFAULT_INTERVAL_MS: i64 = 15_000;
 const MINUTE_MS: i64 = 60_000;
 /// The most points at which the subject is evaluated to find its change.
 const MAX_SEARCHED_POINTS: usize = 1_000;
-/// The most selectors of the subject whose intervals are looked at.
+/// The maximum number of the subject's selectors whose sample intervals are measured.
 const MAX_PROBED: usize = 4;
-/// The `Shift::surprise` at which a change gets half of the full weight, when one of several series is chosen.
+/// When one of several series is chosen, their changes are weighted by `Shift::surprise`. At this surprise, a change
+/// gets half of the full weight.
 const HALF_SURPRISE: f64 = 3.0;
-/// The fewest points before a change that are compared, if the data has that many.
+/// The minimum number of points before a change that are compared, as far as the data has them.
 const BASELINE_POINTS: usize = 120;
 
 /// What is to be evaluated.
@@ -57,7 +58,7 @@ struct SubjectSeries {
     finding: Finding,
     /// Whether this is the only series of the quantity.
     is_alone: bool,
-    /// How many series could be meant.
+    /// The number of series that the request could refer to.
     matching: usize,
 }
 
@@ -68,7 +69,7 @@ struct Search {
     lookback_ms: Option<i64>,
 }
 
-/// The series of the subject whose change is to be explained, or why there is none.
+/// Returns the series of the subject whose change is to be explained, or the reason why there is none.
 pub(super) async fn find(
     request: &Request,
     wanted: SubjectQuery,
@@ -85,7 +86,8 @@ pub(super) async fn find(
         }
         let labels = wanted.labels.clone();
         let time_ms = wanted.time_ms;
-        // The series about alerts have the labels of their alert, so a selector without a name finds them too.
+        // Exclude series such as `ALERTS` unless the query names them. They have the labels of their alert, so a
+        // selector without a name finds them too.
         let unasked = ALERT_SERIES.into_iter().filter(|name| !quantity.names(name));
         let unasked: Vec<&str> = unasked.collect();
         let searched = quantity.clone();
@@ -168,12 +170,12 @@ pub(super) async fn find(
     }))
 }
 
-/// The longest default range before a time: two hours, or more if that has too few samples.
+/// Returns how far the default range may extend before a time: two hours, or more if two hours have too few samples.
 pub(super) fn longest_before_ms(interval_ms: i64) -> i64 {
     (120 * MINUTE_MS).max(24 * interval_ms)
 }
 
-/// The longest default range after a time.
+/// Returns how far the default range may extend after a time.
 pub(super) fn longest_after_ms(interval_ms: i64) -> i64 {
     longest_before_ms(interval_ms) / 4
 }
@@ -201,7 +203,8 @@ async fn plan(request: &Request, quantity: &Quantity, time_ms: i64) -> Result<Se
         before_ms,
         (before_ms / 2).min(longest_after_ms(interval_ms)),
     );
-    // The subject has to end when the other series do, after two missed samples, and not a whole lookback later.
+    // Shorten the lookback, so that the subject ends after two missed samples like the other series, and not a whole
+    // lookback later.
     let longest_ms = intervals.iter().map(|found| found.longest_ms).max();
     let lookback_ms = longest_ms
         .filter(|_| intervals.len() == selectors.len())
@@ -305,7 +308,8 @@ fn compared_part(request: &Request, searched: Grid, found: &Finding, time_ms: i6
     if request.after_ms.is_some() {
         end = searched.len;
     }
-    // The range may begin before a young subject does, because the other series show their usual variation there.
+    // Trim the range to the subject's values only at its end. It may begin before a young subject does, because the
+    // other series show their usual variation there.
     let last = (start..end)
         .rfind(|at| !found.values[*at].is_nan())
         .unwrap_or(start);
@@ -324,7 +328,8 @@ async fn query_of(request: &Request, quantity: &Quantity, search: Search, found:
     let mut query = quantity.query();
     let mut is_alone = found.is_alone;
     if !is_alone && let Some(narrowed) = quantity.narrowed(&found.labels) {
-        // Narrowing changes the result of `topk` and of some joins, and it may even make the query fail.
+        // Check the narrowed query by running it, because narrowing changes the result of `topk` and of some joins, and
+        // may even make the query fail.
         let series = evaluate(request, &narrowed, search).await.unwrap_or_default();
         let is_same = |(a, b): (f64, &f64)| (a - b).abs() <= 1e-9 * a.abs() || (a.is_nan() && b.is_nan());
         if let [only] = &series[..]

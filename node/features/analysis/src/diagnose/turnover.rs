@@ -99,8 +99,8 @@ impl Turnover {
                 if self.new_components.contains(&self.hasher.hash_one(component)) =>
             {
                 let is_usual = |old: &f64| shift.after <= MORE_FAILURES * old;
-                // If a failure counter appears on a new instance, its presence is put down to turnover, because its
-                // rate is judged separately.
+                // If a failure counter appears on a new instance, turnover always explains the appearance itself. The
+                // counter's rate is judged separately.
                 signal.measure == Measure::Presence
                     || !candidate.is_timely
                     || self.failure_rates.get(&metric()).is_some_and(is_usual)

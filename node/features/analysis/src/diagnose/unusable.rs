@@ -43,7 +43,7 @@ impl Unusable {
         }
     }
 
-    /// Adds a series with what [`first`] found in it.
+    /// Adds a series, with the unusable sample that [`first`] found in it.
     pub(super) fn add(&mut self, labels: &Labels, (time_ms, value): (i64, f64)) {
         let labels = labels.clone();
         self.count += 1;

@@ -2,11 +2,12 @@
 
 use quorate_series::show_duration_ms;
 
-/// Longer queries and patterns are cut, because receivers limit the length of messages.
+/// The maximum length of a query or a pattern. Longer ones are truncated, because receivers limit the length of
+/// messages.
 const MAX_QUERY_CHARS: usize = 240;
 
-/// Makes a pattern safe to put in a message. Whoever can make a service log something chooses this text, so it must not
-/// pass for markup or for another line of the message.
+/// Makes a pattern safe to put in a message. Anyone who can make a service log something controls this text, so it must
+/// not be mistaken for markup or for another line of the message.
 pub(super) fn inert_pattern(text: &str) -> String {
     Vec::from_iter(text.split("<_>").map(quorate_alerting::rules::inert)).join("<_>")
 }

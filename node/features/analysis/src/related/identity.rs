@@ -102,7 +102,7 @@ pub(super) const INSTANCE: Aspect = Aspect {
     stream_labels: &["service_instance_id", "instance"],
     resource_attributes: &["service.instance.id"],
 };
-/// The number of series labels of [`HOST`], from the first on, in which a program states its own host name.
+/// The number of leading `series_labels` of [`HOST`] in which a program states its own host name.
 const LABELS_OF_STATED_HOST: usize = 3;
 pub(super) const HOST: Aspect = Aspect {
     series_labels: &[
@@ -210,7 +210,7 @@ const EXPORTERS_OF_HOSTS: [&str; 6] = [
 /// The usual names of the jobs whose series name the object that they describe.
 const EXPORTERS_OF_OBJECTS: [&str; 4] = ["cadvisor", "docker", "kube-state-metrics", "blackbox"];
 
-/// A CronJob appends a timestamp to the names of its Jobs. This is the minimum number of its digits.
+/// The minimum number of digits in the timestamp that a CronJob appends to the names of its Jobs.
 const MIN_DIGITS_OF_JOB_TIME: usize = 8;
 
 /// Returns the labels of a series, except those that only describe the exporter or collector that reported it.
@@ -223,7 +223,7 @@ pub(super) fn of_subject(labels: &Labels) -> Labels {
     let job = without_integration(labels.get("job").unwrap_or_default());
     let is_of_host = EXPORTERS_OF_HOSTS.contains(&job);
     let is_of_volume = job == "kubelet" && labels.get("persistentvolumeclaim").is_some();
-    // The series `up` of such an exporter is about the exporter itself.
+    // The series `up` is an exception: it is about the exporter itself, and not about an object.
     let is_up = labels.get("__name__") == Some("up") && labels.get("pod").is_some();
     let is_of_object = EXPORTERS_OF_OBJECTS.contains(&job) && !is_up || is_of_volume;
     if is_of_host || is_of_object {
@@ -273,7 +273,7 @@ impl Aspect {
         // OpenTelemetry's `job` is `service.namespace/service.name`.
         let parts_of_job = labels.get("job").and_then(|job| job.rsplit_once('/'));
         match *self {
-            // The `job` of a series with this label may be that of a collector.
+            // If the series has `service_name`, use only that, because its `job` may name a collector.
             SERVICE if labels.get("service_name").is_some() => values.truncate(1),
             SERVICE => values.extend(parts_of_job.map(|(_, service)| service)),
             SERVICE_NAMESPACE => values.extend(parts_of_job.map(|(namespace, _)| namespace)),
@@ -326,10 +326,11 @@ pub(crate) fn instance(labels: &Labels) -> Option<String> {
     values.into_iter().flatten().next().map(str::to_owned)
 }
 
-/// The host name that the program of a series has reported. Its lines and spans can't have another one.
+/// Returns the host name that the program of a series has reported. The program's lines and spans can't have a
+/// different host name.
 ///
-/// The other labels of [`HOST`] don't allow that conclusion. An `instance` is often an id or an address, and a program
-/// in a container doesn't know the name of its `node`.
+/// The other labels of [`HOST`] may differ from the host name in lines and spans. An `instance` is often an id or an
+/// address, and a program in a container doesn't know the name of its `node`.
 pub(super) fn stated_host_name(labels: &Labels) -> Option<&str> {
     let names = &HOST.series_labels[..LABELS_OF_STATED_HOST];
     names.iter().find_map(|name| labels.get(name))
@@ -345,8 +346,8 @@ pub(super) fn are_in_different_scopes(one: &Labels, other: &Labels) -> bool {
     })
 }
 
-/// Returns the identities to try for a series, in order. Those of a pod or a workload lack the host, because most lines
-/// of a Kubernetes Node are about other objects.
+/// Returns the identities to try for a series, in order. For a series of a pod or a workload, the host is left out,
+/// because most lines of a Kubernetes Node are about other objects.
 pub(super) fn identities_of(labels: &Labels) -> Vec<&'static Identity> {
     let skips_host = is_of_kubernetes_object(labels);
     let is_tried = |identity: &&Identity| !skips_host || *identity.name != HOST;

@@ -1,4 +1,4 @@
-//! Finds the lines that no single stream selector finds, with label filters.
+//! Uses label filters to find the lines that no single stream selector finds.
 //!
 //! A line may name its host or its pod only in structured metadata, and two senders may use different labels for one
 //! pod. A query with label filters is slower than a selector, so it is returned only if it changes the result.
@@ -60,11 +60,12 @@ pub(super) async fn all_of_object(
     identity: &Identity,
     of_streams: &[Condition],
 ) -> Result<Option<String>, ApiError> {
-    // Further values are fallbacks, such as the CronJob of a Job.
+    // Use only the first value. The further values are fallbacks, such as the CronJob of a Job.
     let Some(&value) = identity.name.values_in(labels).first() else {
         return Ok(None);
     };
-    // Programs outside Kubernetes have a `service_name` too, and have no namespace that would exclude them.
+    // Don't match on `service_name`. Programs outside Kubernetes have that label too, and have no namespace that would
+    // exclude them.
     let names = identity
         .name
         .stream_labels
@@ -108,8 +109,8 @@ pub(super) async fn all_of_object(
     Ok(Some(lines.passing(&filter).query(&all_streams())))
 }
 
-/// Returns a query for the streams of `of_streams` and for those that differ only in the name of their label for the
-/// namespace, or `None` if there are no such streams.
+/// Returns a query for the streams that `of_streams` selects, plus the streams that differ only in having the namespace
+/// under another label name. Returns `None` if there are no such additional streams.
 pub(super) async fn under_all_namespace_labels(
     lines: &Lines<'_>,
     of_streams: &[Condition],
@@ -154,8 +155,8 @@ fn same_or_none(labels: &Labels, aspects: &[&Aspect]) -> Vec<String> {
     filters
 }
 
-/// Returns the label filter that excludes the lines of other namespaces, clusters and environments than those of a
-/// series, or `None` if the series names none.
+/// Returns the label filter that excludes the lines whose namespace, cluster or environment differs from that of a
+/// series. Returns `None` if the series has none of these labels.
 pub(crate) fn filter_of_scopes(labels: &Labels) -> Option<String> {
     let filters = same_or_none(&of_subject(labels), SCOPES);
     (!filters.is_empty()).then(|| filters.join(" and "))
@@ -171,7 +172,8 @@ pub(super) async fn without_others(
     let (names, pattern) = if let Some(pod) = POD.values_in(labels).first() {
         (POD.stream_labels, regex_syntax::escape(pod))
     } else if is_of_kubernetes_object(labels) {
-        // The series of a workload may name a Node, but its programs report their pods as their hosts.
+        // Don't filter by host. The series of a workload may name a Node, but the workload's programs report their pods
+        // as their hosts.
         return Ok(Some(lines.query(conditions)));
     } else if let Some(host) = stated_host_name(labels) {
         (&HOST_METADATA[..], pattern_of_host(host))
@@ -191,7 +193,8 @@ pub(super) async fn without_others(
     Ok(own.has(conditions).await?.then(|| own.query(conditions)))
 }
 
-/// Returns the first possible host name of a series that a line of the streams `conditions` has in its metadata.
+/// Tries the possible host names of a series in order. Returns the first name that occurs in the metadata of a line,
+/// among the streams that meet `conditions`.
 pub(super) async fn host_in_metadata<'a>(
     lines: &Lines<'_>,
     labels: &'a Labels,
@@ -205,7 +208,7 @@ pub(super) async fn host_in_metadata<'a>(
     Ok(None)
 }
 
-/// Whether a line of the streams `conditions` has a host name in its metadata that matches `pattern`.
+/// Whether any line has a host name in its metadata that matches `pattern`, among the streams that meet `conditions`.
 pub(super) async fn has_host_in_metadata(
     lines: &Lines<'_>,
     pattern: &str,
@@ -216,7 +219,7 @@ pub(super) async fn has_host_in_metadata(
     lines.passing(&alternatives.join(" or ")).has(conditions).await
 }
 
-/// The conditions that every stream meets.
+/// Returns conditions that match every stream.
 fn all_streams() -> [Condition; 1] {
     [Condition::exists(SERVICE_NAME)]
 }

@@ -29,7 +29,8 @@ use signals::{Condition, Lines, OPERATIONS, Signal as _, Spans, has_condition_on
 
 /// The labels that describe an alert, and not where it comes from.
 const LABELS_OF_ALERTS: [&str; 2] = ["alertname", "severity"];
-/// The most further labels, such as `team`, by which lines are narrowed down. Each costs a request.
+/// The maximum number of additional labels, such as `team`, by which lines are narrowed down. Each label costs a
+/// request.
 const MAX_OTHER_LABELS: usize = 8;
 /// How long before the time range node_exporter may have reported the name of a host.
 const HOST_NAME_LOOKBACK_MS: u64 = 300_000;
@@ -103,7 +104,7 @@ impl Relater {
         };
         let Window { start_ns, end_ns } = scan.window;
         let range_ms = (end_ns - start_ns) / NS_PER_MS + HOST_NAME_LOOKBACK_MS;
-        // Another exporter on the same machine has another port.
+        // Match any port, because node_exporter listens on a different port than other exporters on the same machine.
         let same_machine = format!(r"\[?{}\]?(:\d+)?", regex_syntax::escape(without_port(instance)));
         let selector = format!("node_uname_info{{instance=~{}}}", quote(same_machine.as_bytes()));
         let params = InstantParams {
@@ -135,7 +136,8 @@ impl Relater {
             return Ok(Some(query));
         }
         if named_by.is_none() {
-            // A label such as `cluster` alone would select the lines of everything but the service that the series names.
+            // Select by scope alone only for a total. If the series names a service, a label such as `cluster` would
+            // select only the lines of other services.
             let is_total = !identity::names_something(labels);
             if !is_total || !narrowing.add_scopes(SCOPES).await? {
                 return Ok(None);
@@ -151,8 +153,8 @@ impl Relater {
         if narrowing.conditions.is_empty() {
             return Ok(None);
         }
-        // The streams of a pod have no lines of others. A workload stands in for a pod without lines, so the lines of its
-        // other pods are wanted.
+        // Pods and workloads need no further filter. The streams of a pod have no lines of other pods. A workload is
+        // used when the pod has no lines, so the lines of the workload's other pods are wanted.
         if has_failed || matches!(named_by, Some(&POD | &WORKLOAD)) {
             return Ok(Some(lines.query(&narrowing.conditions)));
         }
@@ -202,7 +204,7 @@ async fn by_label_filters(
     Ok(None)
 }
 
-/// Returns a warning if the streams that meet `conditions` may be those of other pods or hosts than the series'.
+/// Returns a warning if the streams that meet `conditions` may belong to other pods or hosts than the series does.
 async fn width_warning(
     lines: &Lines<'_>,
     labels: &Labels,
@@ -281,7 +283,8 @@ async fn labels_of(tenant: &str, parameter: &'static str, text: String) -> Resul
     .await
 }
 
-/// The labels that the first selector of an expression compares with `=`. A later one may be what `unless` excludes.
+/// Returns the labels that the first selector of an expression matches with `=`. Later selectors are ignored, because
+/// they may select the series that `unless` excludes.
 pub(crate) fn fixed_labels(expr: &Expr) -> Labels {
     let mut fixed = LabelsBuilder::new();
     let matchers = expr.selectors().take(1).flat_map(|selector| &selector.matchers);

@@ -11,13 +11,13 @@ use super::signals::{Condition, Signal};
 /// The most names of one host that are used. A host has a short and a long name, and an `instance` has several ports.
 const MAX_NAMES_OF_HOST: usize = 8;
 
-/// Conditions that at least one record meets together.
+/// A set of conditions such that at least one record meets all of them.
 pub(super) struct Narrowing<'a, S> {
     signal: &'a S,
     labels: &'a Labels,
     pub(super) conditions: Vec<Condition>,
-    /// The error message to use if the list of hosts was incomplete and lacked the series' host, which may still have
-    /// records.
+    /// An error message, set if the list of hosts was incomplete and lacked the series' host. That host may have
+    /// records anyway.
     unlisted_host: Option<String>,
 }
 
@@ -87,7 +87,8 @@ impl<'a, S: Signal> Narrowing<'a, S> {
         Ok(false)
     }
 
-    /// Adds the first condition for an aspect that still matches a record, and returns whether there is one.
+    /// Tries the conditions for an aspect in order, and adds the first with which a record still matches. Returns
+    /// whether it added a condition.
     async fn add_aspect(&mut self, aspect: &Aspect) -> Result<bool, ApiError> {
         let values = aspect.values_in(self.labels);
         if values.is_empty() {

@@ -1,4 +1,5 @@
-//! Asks the stores of lines and of spans whether they have records, and which values these have.
+//! Asks the stores of lines and of spans whether they have matching records, and which label or attribute values those
+//! records have.
 
 use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_attribute::{Value, Window};

@@ -1,5 +1,5 @@
-//! Scores how likely it is that a pattern that has risen names the cause. The number of its lines hardly counts,
-//! because the lines that a cause triggers elsewhere (its echoes) outnumber its own.
+//! Scores how likely it is that a pattern that has risen names the cause. The number of the pattern's lines hardly
+//! counts, because a cause logs fewer lines than it triggers in other services (its *echoes*).
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -15,7 +15,7 @@ use crate::related::identity::services;
 
 /// The most patterns that are compared with each other.
 const MAX_CANDIDATES: usize = 300;
-/// Onsets this many steps apart count as the same.
+/// Two onsets that are at most this many steps apart count as simultaneous.
 pub(super) const SLACK_STEPS: usize = 3;
 /// Words that mark a line as reporting trouble, whatever its `detected_level` is.
 const TROUBLE: [&str; 14] = [
@@ -34,10 +34,10 @@ const TROUBLE: [&str; 14] = [
     "exceeded",
     "out of memory",
 ];
-/// What comes before the status in an access log.
+/// The texts that can precede the HTTP status code in an access log.
 const STATUS: [&str; 5] = ["status=", "status\":", "code=", "code\":", "\" "];
 
-/// A client that logs one of HTTP's reason phrases for a 5xx status reports another service's failure.
+/// HTTP's reason phrases for 5xx statuses. A client that logs one of them is reporting another service's failure.
 const FAILED_REASONS: [&str; 4] = [
     "internal server error",
     "bad gateway",
@@ -47,7 +47,7 @@ const FAILED_REASONS: [&str; 4] = [
 
 /// What the comparison of the series has found, for use in ranking the patterns.
 pub(in crate::diagnose) struct Clues {
-    /// The onset of the subject, or else the time of the diagnosis.
+    /// The onset of the subject, or the time of the diagnosis if there is no such onset.
     pub(super) time_ms: i64,
     /// Whether `time_ms` is an onset, in which case a cause can't come after it.
     is_onset: bool,
@@ -63,8 +63,8 @@ impl Clues {
         near: &Labels,
         changes: &[Change],
     ) -> Clues {
-        /// How many changes are used. A notification carries the same number, so it ranks the patterns in the same
-        /// order.
+        /// The number of changes whose labels are used. A notification carries the same number of changes, so it ranks
+        /// the patterns in the same order as a full diagnosis.
         const BEST_CHANGES: usize = 3;
         let of_changes = changes
             .iter()
@@ -127,8 +127,8 @@ fn has_word(text: &str, word: &str) -> bool {
 pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candidate<'a>> {
     let mut services_of = HashMap::<&str, BTreeSet<&str>>::new();
     let mut novelties = HashMap::<&str, BTreeSet<usize>>::new();
-    // How often a service has new patterns is counted only in the later half of the steps before `earliest`, because
-    // every pattern looks new at the start of the history.
+    // To measure how often a service has new patterns, use only the later half of the steps before `earliest`. At the
+    // start of the history, every pattern looks new.
     let settled = (history.first + history.earliest) / 2 + 1..history.earliest;
     for one in history.patterns {
         services_of
@@ -218,7 +218,7 @@ fn evidence(one: &Candidate<'_>, novelties_per_step: f64) -> f64 {
     if one.rise.before > 0 {
         return 1.0 - 0.4 * MIN_DEVIATIONS / one.rise.deviations;
     }
-    // A single new line says little in a service that has new ones all the time.
+    // A single new line is weak evidence in a service that logs new patterns all the time.
     let lines = one.rise.after as f64;
     (1.0 - 0.2 / lines) / (1.0 + novelties_per_step * NEAR_STEPS / lines)
 }
@@ -239,7 +239,7 @@ fn severity(one: &Candidate<'_>) -> f64 {
     if is_verbose(&one.pattern.level) || has_word(&one.pattern.pattern, "DEBUG") {
         0.35
     } else if one.is_trouble {
-        // A rare error of a library is often new by chance.
+        // A rare error from a library often looks new just by chance, so it gets a lower weight.
         if one.is_shared && one.is_brief() { 0.7 } else { 1.0 }
     } else if one.is_shared {
         0.5
@@ -248,8 +248,8 @@ fn severity(one: &Candidate<'_>) -> f64 {
     }
 }
 
-/// Prefers the services that errors name, that report trouble, or whose series have changed, by lowering the scores of
-/// the other services' patterns. Also lowers the scores of symptoms.
+/// Lowers the scores of symptoms, and of the patterns of unsuspicious services. A service is suspicious if an error
+/// names it, if it reports trouble, or if its series have changed.
 fn weigh_services(all: &mut [Candidate<'_>], clues: &Clues) {
     let logging = BTreeSet::from_iter(all.iter().map(|one| one.service));
     let troubled = BTreeSet::from_iter(all.iter().filter(|one| one.is_trouble).map(|one| one.service));

@@ -6,7 +6,8 @@ use quorate_statistics::correlation::{Moments, Samples};
 
 use super::candidate::{Candidate, SLACK_STEPS};
 
-/// Patterns whose counts correlate this well after their onsets are logged by the same requests.
+/// The minimum correlation between the counts of two patterns after their onsets at which the same requests are assumed
+/// to log both.
 const MIN_CORRELATION: f64 = 0.7;
 /// Patterns whose counts differ by at most this share are also taken to be logged by the same requests.
 const MAX_DIFFERENCE: f64 = 0.2;

@@ -23,10 +23,10 @@ pub(super) use own_log::OwnLog;
 pub(super) use read::{Counted, read};
 use rise::History;
 
-/// The most folded patterns that a change names.
+/// The maximum number of similar patterns that are listed with a changed pattern.
 const MAX_SIMILAR: usize = 10;
 
-/// The `limit` likeliest causes.
+/// Returns the `limit` patterns that are the likeliest causes.
 pub(super) fn rank(
     counted: &Counted,
     grid: Grid,

@@ -12,7 +12,7 @@ use crate::related::identity::services;
 pub(in crate::diagnose) struct Namesakes {
     /// The names that the subject's service may have. This is empty if the subject names no scope.
     services: Vec<String>,
-    /// The label filter that only the lines in the subject's scopes pass.
+    /// The label filter that passes only the lines of the subject's namespace, cluster and environment (its *scopes*).
     in_scopes: String,
 }
 

@@ -15,7 +15,8 @@ pub(in crate::diagnose) enum OwnLog {
 }
 
 impl OwnLog {
-    /// The log is compared if the subject is about Quorate, or if there is only a time.
+    /// Decides that Quorate's own log is compared if the subject is about Quorate, or if the diagnosis has only a time
+    /// and no subject.
     pub(in crate::diagnose) fn for_subject(wanted: &SubjectQuery) -> OwnLog {
         let is_bare_time = wanted.quantities.is_empty() && wanted.labels.is_none();
         let mut of_alert = wanted.labels.iter().flat_map(|labels| services(&labels.all));

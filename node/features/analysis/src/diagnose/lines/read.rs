@@ -18,14 +18,15 @@ use super::own_log::OwnLog;
 use crate::diagnose::grid::Grid;
 use crate::diagnose::request::Request;
 
-/// Lines are compared with at least this much of their past, so that an hourly job is not new.
+/// The minimum length of the history that lines are compared with. It exceeds an hour, so that the lines of an hourly
+/// job don't look new.
 const MIN_HISTORY_MS: i64 = 65 * 60_000;
 const MAX_STEPS: i64 = 4_000;
 /// How many lines are expected to be compared in a second. Three busy nodes on two cores manage about 400,000.
 const LINES_PER_SECOND: f64 = 250_000.0;
-/// The most pairs of a service and a level that are left out. The query needs a filter for each.
+/// The maximum number of (service, level) pairs whose lines are left out. The query needs a filter for each pair.
 const MAX_LEFT_OUT: usize = 50;
-/// The most left-out pairs that a warning names.
+/// The maximum number of left-out (service, level) pairs that a warning names.
 const MAX_NAMED: usize = 3;
 
 /// The numbers of log lines by pattern, in steps as long as those of the diagnosis's grid. The last step ends where the

@@ -16,7 +16,8 @@ const MIN_PEAK_RATIO: f64 = 2.0;
 /// To count as risen, a pattern must also exceed the expected number by this many standard deviations. Noise hardly
 /// reaches that at any onset among 5,000 patterns.
 pub(super) const MIN_DEVIATIONS: f64 = 4.5;
-/// Patterns with this many earlier lines show how the traffic has changed.
+/// The minimum number of earlier lines for a pattern to count as steady. Steady patterns are used to estimate how the
+/// traffic has changed.
 const MIN_STEADY_LINES: u64 = 20;
 /// The most steady patterns that are used to estimate the change in traffic.
 const MAX_STEADY: usize = 25;
@@ -69,8 +70,9 @@ fn lines_in(pattern: &LinePattern, steps: Range<usize>) -> u64 {
     within.iter().map(|(_, lines)| lines).sum()
 }
 
-/// Returns by how many standard deviations the Poisson count `after` exceeds `exposure` times the count `before`.
-/// Taking square roots gives both counts the same variance, and Anscombe's 3/8 makes that hold for small counts.
+/// Returns the number of standard deviations by which the Poisson count `after` exceeds `exposure` times the count
+/// `before`. Taking square roots gives both counts the same variance, and Anscombe's correction of 3/8 makes that hold
+/// for small counts too.
 fn deviations(before: u64, after: u64, exposure: f64) -> f64 {
     let [before, after] = [before, after].map(|count| count as f64 + 0.375);
     2.0 * (after.sqrt() - (exposure * before).sqrt()) / (1.0 + exposure).sqrt()
@@ -102,7 +104,7 @@ impl<'a> History<'a> {
         self.patterns.iter().any(|one| first_step(one) < self.earliest)
     }
 
-    /// The lines in each step.
+    /// Returns the number of the pattern's lines in each step.
     pub(super) fn counts(&self, pattern: &LinePattern) -> Vec<u64> {
         let mut counts = vec![0; self.steps];
         for (step, lines) in &pattern.steps {
@@ -182,7 +184,7 @@ impl<'a> History<'a> {
             Vec::from_iter(ratios)
         };
         let own = Some(ratios(Some(service_of(pattern)))).filter(|own| own.len() >= 2);
-        // The median of nothing is NaN, which `max` ignores.
+        // The median of an empty list is NaN, which `max` ignores.
         quantile(&mut own.unwrap_or_else(|| ratios(None)), 0.5).max(1.0)
     }
 }

@@ -1,4 +1,4 @@
-//! When a diagnosis says that it is unsure, and in which words.
+//! Tests when a diagnosis reports doubts, and how it words them.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ fn world() -> World {
     world
 }
 
-/// Checks the first doubt, and that clients which know only warnings get it too.
+/// Checks the first doubt. Also checks that it is repeated as a warning, for clients that don't know doubts.
 #[track_caller]
 fn assert_doubt(diagnosis: &Diagnosis, kind: DoubtKind, words: &str) {
     let queries = Vec::from_iter(diagnosis.changes.iter().map(|change| &change.query));

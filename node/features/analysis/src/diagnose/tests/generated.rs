@@ -32,7 +32,7 @@ enum Fault {
     Failing,
     /// One of the two pods dies.
     Crash,
-    /// Memory and latency grow, from ten minutes before the time on.
+    /// Memory and latency grow, starting ten minutes before the onset.
     Leak,
 }
 

@@ -128,7 +128,7 @@ async fn a_target_that_died_is_one_line_and_a_new_error_counter_another() {
     world.counter("failures_total{job=\"api\"}", 0.1, step(NONE, 3.0));
     world.counter("errors_total{job=\"front\"}", 0.1, step(0.1, 3.0));
     world.bystanders(200);
-    // The subject rises for five minutes, while the others step.
+    // The subject is a rate over five minutes, so it rises gradually, while the other series change in one step.
     let diagnosis = world
         .diagnose(query("rate(errors_total{job=\"front\"}[5m])"))
         .await;

@@ -11,11 +11,11 @@ use quorate_records_api::{LineApi, PatternSearch, Reply, Scanned};
 #[derive(Clone, Default)]
 pub(super) struct LineStore {
     pub(super) lines: Vec<Line>,
-    /// What a search for patterns fails with.
+    /// The error that a search for patterns returns, if any.
     pub(super) failure: Option<ApiError>,
     /// Whether a search for patterns never ends.
     pub(super) hangs: bool,
-    /// Each line counts as this many more in a metric query.
+    /// The results of metric queries are multiplied by 1 plus this value.
     pub(super) inflation: f64,
 }
 

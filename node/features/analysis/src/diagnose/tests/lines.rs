@@ -21,7 +21,7 @@ fn log(world: &mut World, (service, level): (&str, &str), seconds: Range<i64>, p
     let stream = format!("service_name={service}");
     let metadata = format!("detected_level={level}");
     for second in seconds.step_by(period_s) {
-        // Of the lines of one second, those that are added later are newer.
+        // Among the lines of one second, a line that is added later gets a newer timestamp.
         let time_ms = (ONSET_MS + second * 1_000) as u64;
         let mut line = line(
             &stream,

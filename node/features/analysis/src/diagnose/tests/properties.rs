@@ -1,4 +1,4 @@
-//! What holds for any labels and any samples.
+//! Property tests, which must hold for any labels and any samples.
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;

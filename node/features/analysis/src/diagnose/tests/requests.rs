@@ -103,7 +103,8 @@ async fn a_label_that_the_rule_passes_on_distinguishes_the_series() {
     let mut world = World::new(15, -200..20);
     world.gauge("lag{job=\"x\", service=\"a\"}", 0.05, step(1.0, 90.0));
     world.gauge("lag{job=\"x\", service=\"b\"}", 0.05, step(1.0, 9.0));
-    // The rule also replaces `job`. In the second alert, its template has given a value that no series has.
+    // The rule also replaces `job`. In the second alert, the template for `service` has produced a value that no series
+    // has.
     world.rule("Behind", "lag > 5", &["service=\"b\"", "service=\"B\""]);
     let rule = &mut world.groups[0].group.rules[0];
     rule.labels

@@ -7,7 +7,7 @@ use super::world::{ONSET_MS, World, params, query, since, step};
 const NONE: f64 = f64::NAN;
 const CAUSE: &str = "queue_length{job=\"broker\"}";
 
-/// A noisy cause among bystanders.
+/// Returns a tenant with a noisy series as the cause, and with unrelated series.
 fn world() -> World {
     let mut world = World::new(15, -300..16);
     world.gauge(CAUSE, 0.25, step(20.0, 40.0));
@@ -15,7 +15,8 @@ fn world() -> World {
     world
 }
 
-/// Checks that the diagnosis is sure, is about the onset, and lists `first` first. Returns its subject.
+/// Checks that the diagnosis has no doubts, is about the onset, and ranks the change `first` highest. Returns its
+/// subject.
 #[track_caller]
 fn assert_explained(diagnosis: Diagnosis, first: &str) -> Change {
     let queries = Vec::from_iter(diagnosis.changes.iter().map(|change| &change.query));
@@ -256,7 +257,7 @@ async fn a_bare_time_puts_its_own_change_before_those_of_minutes_earlier() {
     assert!(jobs.contains(&"c") && diagnosis.doubts.is_empty(), "{jobs:?}");
 }
 
-/// Explore asks for the peak of a series, which may be anywhere in an incident.
+/// The web UI's Explore view asks for a diagnosis at the peak of a series, which may be anywhere in an incident.
 #[test]
 fn noise_on_the_level_of_an_incident_is_not_taken_for_its_change() {
     use crate::diagnose::incident::{Focus, Incident};

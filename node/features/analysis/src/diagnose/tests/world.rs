@@ -25,7 +25,7 @@ pub(super) struct World {
     pub(super) store: Store,
     pub(super) lines: LineStore,
     pub(super) interval_ms: i64,
-    /// The numbers of the samples. The incident begins with 0.
+    /// The range of sample numbers. The incident begins at sample 0.
     pub(super) samples: std::ops::Range<i64>,
     pub(super) max_series: usize,
     pub(super) max_samples: u64,
@@ -39,7 +39,7 @@ pub(super) fn labels(selector: &str) -> Labels {
     Labels::from_pairs(matchers.iter().map(|matcher| (matcher.name(), matcher.value()))).unwrap()
 }
 
-/// One value before the incident, and another one in it.
+/// Returns a function that gives `before` until the incident begins, and `after` from then on.
 pub(super) fn step(before: f64, after: f64) -> impl Fn(i64) -> f64 + Copy {
     move |nth| if nth < 0 { before } else { after }
 }
@@ -172,7 +172,7 @@ impl World {
         });
     }
 
-    /// Adds a rule with a label of its own, and its firing alerts.
+    /// Adds a rule that sets the label `job`, together with its firing alerts.
     pub(super) fn rule(&mut self, name: &str, expr: &str, alerts: &[&str]) {
         let alert = |(others, later): (&&str, i64)| ActiveAlert {
             labels: labels(&format!("{{alertname={name:?}, job=\"of the rule\", {others}}}")),
@@ -258,7 +258,8 @@ impl World {
             .await
     }
 
-    /// Diagnoses, and checks that the engine draws the compared values for each query of a change.
+    /// Runs a diagnosis. Also checks that the query of each change, when the engine evaluates it, returns the values
+    /// that were compared.
     pub(super) async fn diagnose(&self, subject: Subject) -> Diagnosis {
         let diagnosis = self.ask(params(subject)).await.unwrap();
         let [start_ms, end_ms, step_ms] =
@@ -277,7 +278,7 @@ impl World {
             let agreeing = points.filter(|(compared, drawn)| {
                 compared.is_some_and(|value| (value - **drawn).abs() <= 1e-4 * value.abs())
             });
-            // PromQL extrapolates a rate differently where its series begins or ends.
+            // Three points may differ, because PromQL extrapolates a rate differently where its series begins or ends.
             let all = change.values.iter().flatten().count();
             assert!(
                 agreeing.count() + 3 >= all,
