@@ -16,7 +16,7 @@ use crate::archive_status;
 use crate::documents::Document as _;
 use crate::node::Node;
 
-/// The name and the help of a gauge, and its value for a replica.
+/// The name of a gauge, its help text, and a function that returns its value for a replica.
 type ReplicaGauge = (&'static str, &'static str, fn(&ArchiveUsage) -> u64);
 
 /// The gauges for each replica. They have the label `group`, so that a query can count one replica of each group.

@@ -10,8 +10,8 @@ use crate::documents::Document as _;
 use crate::node::Node;
 
 const MAX_LISTED_ITEMS: usize = 100;
-/// After how many backup intervals overdue data means that archiving is behind. Data waits for up to one interval, and
-/// the backup that archives it takes time too.
+/// Archiving counts as behind if data is overdue for this many backup intervals. Data normally waits for up to one
+/// interval, and the backup that archives it takes time too.
 const INTERVALS_UNTIL_BEHIND: u64 = 2;
 /// The minimum time before archiving counts as behind, because a backup may take longer than a short interval.
 const MIN_BEHIND_MS: u64 = 600_000;
@@ -23,7 +23,7 @@ pub(crate) fn is_used(node: &Node) -> Result<bool, ApiError> {
     Ok(limits.any(|limit| view.tenants.limit(limit, None, &view.limits) > 0) || has_items(node)?)
 }
 
-/// Whether this node knows of archived data without asking others: from its replicas, or from the last backup.
+/// Whether this node knows of archived data from its own replicas or from the last backup. It asks no other node.
 pub(crate) fn has_items(node: &Node) -> Result<bool, ApiError> {
     let replicas = node.services.replicas.with_successors();
     let mut states = replicas.iter().filter_map(|replica| replica.archivable());

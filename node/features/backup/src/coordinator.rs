@@ -37,8 +37,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct Finished {
     pub(crate) manifest: Manifest,
-    /// The backups that are held because a restore, a recovery or another cluster ended their history. They are listed
-    /// only if a waiting client will report them.
+    /// The backups that are held because a restore, a recovery or another cluster ended their history. `None` unless a
+    /// client is waiting for this backup and will report them.
     pub(crate) held: Option<Vec<BackupId>>,
     pub(crate) warnings: BTreeSet<String>,
 }
@@ -58,7 +58,8 @@ struct Coordinator<'a> {
     order: &'a Order,
     store: &'a BackupStore,
     previous: Option<&'a Manifest>,
-    /// Each node uploads one group at a time. The value says why the node can't use the store, once that is known.
+    /// One lock per node, so that each node uploads one group at a time. The value is the reason why the node can't use
+    /// the store, once that is known.
     upload_locks: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<Option<UploadError>>>>>,
     progress: Mutex<BTreeMap<GroupId, GroupProgress>>,
     warnings: Mutex<BTreeSet<String>>,
@@ -98,7 +99,8 @@ pub(crate) async fn back_up(node: &Node, local: &Uploads, order: &Order) -> Resu
         never = report_progress(node, || coordinator.progress(started_ms)) => match never {},
     };
     let manifest = Manifest {
-        // A restore takes the highest name, so names ascend even if the clock goes back.
+        // Make the id higher than the newest one even if the clock has gone back, because a restore takes the backup
+        // with the highest id.
         id: BackupId(
             opened
                 .newest
@@ -138,7 +140,7 @@ async fn commit(
 ) -> Result<Option<Vec<BackupId>>, BackupError> {
     background::run(async move {
         let commit = || async {
-            // Another cluster may have taken the store over meanwhile.
+            // Check the ownership again, because another cluster may have taken the store over meanwhile.
             store.claim(&manifest.cluster, |_| false).await?;
             store.commit(&manifest).await
         };
@@ -205,8 +207,8 @@ impl Coordinator<'_> {
     }
 
     /// Uploads all groups, the shards last (BAK-1). The other groups record the progress of Kafka, rules and
-    /// aggregation, and that progress must not be ahead of the samples. Record groups are uploaded in between, because
-    /// Kafka writes to them and their metrics are written to the shards.
+    /// aggregation, and that progress must not be ahead of the samples. Record groups come after those groups, because
+    /// Kafka writes to them. They come before the shards, because their metrics are written to the shards.
     async fn upload_all(&self) -> Result<Vec<Uploaded>, BackupError> {
         let groups: Vec<GroupId> = self.progress.lock().keys().copied().collect();
         let (shards, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| is_shard(*group));
@@ -222,8 +224,8 @@ impl Coordinator<'_> {
         Ok(uploaded)
     }
 
-    /// Returns the nodes to try, the best first. Replicas flush at different times, so their blocks differ. Only the
-    /// replica that the last backup read has blocks that are already in the store.
+    /// Returns the nodes to try, the best first. The best is the replica that the last backup read, because only its
+    /// blocks are already in the store. Replicas flush at different times, so their blocks differ.
     fn candidates(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
         let view = self.node.services.view.known()?;
         let peers = &self.node.context.peers;
@@ -332,7 +334,7 @@ impl Coordinator<'_> {
 
     async fn upload_at(&self, node: u64, group: GroupId) -> Result<Uploaded, UploadError> {
         let peers = &self.node.context.peers;
-        // Otherwise each group that waits for an unreachable node would wait for the whole timeout.
+        // Fail at once. Otherwise each group that is queued for an unreachable node would wait for the whole timeout.
         if !peers.reachable(node) {
             return Err(UploadError::Unavailable("it doesn't answer".into()));
         }
@@ -397,7 +399,7 @@ async fn report_progress(node: &Node, current: impl Fn() -> Progress) -> ! {
     }
 }
 
-/// Names each reason once, with its nodes.
+/// Formats the failures. Each distinct reason is named once, with the nodes that it applies to.
 fn reasons(failures: &BTreeMap<u64, UploadError>) -> String {
     let mut nodes: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (node, why) in failures {

@@ -15,7 +15,7 @@ const MAGIC: &[u8; 4] = b"QBAK";
 const VERSION: u8 = 1;
 /// The most requests that wait at a time.
 const MAX_REQUESTS: usize = 64;
-/// How many outcomes are kept for the clients that wait for them.
+/// The number of outcomes that are kept for waiting clients.
 const MAX_OUTCOMES: usize = 16;
 /// The most warnings that are kept. This limit and `MAX_TEXT_CHARS` keep the queue within the size of a document.
 const MAX_WARNINGS: usize = 5;
@@ -41,7 +41,7 @@ pub(crate) trait Document: Serialize + DeserializeOwned {
 
     /// The change that stores `value`, or removes the document.
     fn change(value: Option<&Self>) -> DocumentChange {
-        // Numbers, texts and lists can always be encoded.
+        // Encoding can't fail, because the value has only numbers, strings and lists.
         let body = |value| DocumentBody(framed::encode(MAGIC, VERSION, value).unwrap_or_default().into());
         DocumentChange {
             kind: DocumentKind::Backups,
@@ -53,7 +53,7 @@ pub(crate) trait Document: Serialize + DeserializeOwned {
     }
 }
 
-/// Cuts a text to what a document may hold.
+/// Truncates a text to the length that a document allows.
 pub(crate) fn shortened(text: &str) -> String {
     text.chars().take(MAX_TEXT_CHARS).collect()
 }
@@ -100,7 +100,8 @@ pub(crate) struct Queue {
     pub(crate) newest: Option<Outcome>,
     /// A failed attempt that came after the newest backup.
     pub(crate) failed: Option<Outcome>,
-    /// The objects in the cluster's own store that were due for a recheck before this time have been read back.
+    /// The time up to which rechecks are done. All objects in the cluster's own store that were due for a recheck
+    /// before this time have been read back.
     pub(crate) rechecked_ms: Option<i64>,
 }
 
@@ -121,7 +122,7 @@ impl Queue {
         self.requests.iter().any(|waiting| waiting.number == request)
     }
 
-    /// Adds a request, unless it is known.
+    /// Adds a request, unless it is already known.
     pub(crate) fn add(&mut self, request: &Request) -> Result<(), ApiError> {
         if self.is_waiting(request.number) || self.outcome(request.number).is_some() {
             return Ok(());
@@ -158,7 +159,7 @@ impl Queue {
         }
     }
 
-    /// Changes the stored queue. `change` is called again if another node was faster.
+    /// Changes the stored queue. `change` is called again if another node has changed the queue concurrently.
     pub(crate) async fn update<T>(
         documents: &DocumentStore,
         record: Option<Change>,
@@ -171,7 +172,7 @@ impl Queue {
     }
 }
 
-/// Changes a document. `change` is called again if another node was faster.
+/// Changes a document. `change` is called again if another node has changed the document concurrently.
 pub(crate) async fn update<D: Document, T>(
     documents: &DocumentStore,
     record: Option<Change>,
@@ -221,7 +222,7 @@ impl Document for Schedule {
     const NAME: &'static str = "schedule";
 }
 
-/// The last backups of former histories that are held in the cluster's own store, the oldest first. A history ends when
+/// The held backups in the cluster's own store that each end a former history, the oldest first. A history ends when
 /// the next backup doesn't continue it, as after a restore or a recovery.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Held {
@@ -239,11 +240,11 @@ impl Held {
     }
 }
 
-/// Marks a cluster that was restored and hasn't been resumed.
+/// Marks a *quiet* cluster, which is one that was restored and hasn't been resumed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Quiet {
     pub(crate) backup: BackupId,
-    /// Samples of the backup that are older than the retention are hidden but not deleted until this time. `None` if
+    /// Until this time, the backup's samples that are older than the retention are hidden but not deleted. `None` if
     /// there are no such samples.
     pub(crate) hidden_until_ms: Option<i64>,
 }
@@ -252,7 +253,7 @@ impl Document for Quiet {
     const NAME: &'static str = QUIET_DOCUMENT;
 }
 
-/// Where the initial members of groups get their first state from, after a restore or a recovery.
+/// The sources (*seeds*) from which the initial members of groups get their first state, after a restore or a recovery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Seeds {
     /// The cluster id and origin that a node must have to open the seeded groups. An origin from a later recovery also

@@ -6,7 +6,7 @@ use quorate_proto::ErrorCode;
 
 use crate::archive::Refusal;
 
-/// Why there is no backup.
+/// The reason why a backup was not made.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BackupError {
     #[error(transparent)]

@@ -42,7 +42,8 @@ impl<S: Status> Jobs<S> {
         Jobs(Arc::default())
     }
 
-    /// Begins the job with this number unless it is known. Returns when it has ended, or after a second.
+    /// Starts the job with this number, unless it was already started. Returns its status when the job has ended, or
+    /// after a second.
     pub(crate) async fn poll<F>(&self, number: u64, work: impl FnOnce(watch::Sender<S>) -> F) -> S
     where
         F: Future<Output = S> + Send + 'static,

@@ -1,8 +1,9 @@
 //! Backs a cluster up, restores it into empty nodes, and recovers it after a lost majority
 //! (`docs/internals/adr/0027-backups.md`).
 //!
-//! The leader of the meta group makes a backup. For each Raft group it has one replica upload its durable state, and then
-//! it writes the manifest. Shards are stored by block, and any other kind of group as its snapshot.
+//! The leader of the meta group coordinates a backup. It asks one replica of each Raft group to upload its durable
+//! state, and then writes the manifest. A shard is stored block by block, and any other kind of group is stored as its
+//! snapshot.
 
 mod archive;
 mod archive_metrics;

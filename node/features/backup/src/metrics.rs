@@ -1,4 +1,4 @@
-//! The metrics of backups. The gauges are the same on all nodes, so an alert doesn't depend on which one leads.
+//! The metrics of backups. The gauges are the same on all nodes, so an alert doesn't depend on which node leads.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;

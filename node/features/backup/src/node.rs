@@ -1,4 +1,4 @@
-//! What backups use of their node.
+//! The parts of a node that backups use.
 
 use std::sync::Arc;
 
@@ -26,9 +26,10 @@ pub struct NodeServices {
     pub shards: Arc<Shards>,
     /// The cluster's id and origin, as [`instance_name`](quorate_cluster::instance_name) joins them.
     pub instance: String,
-    /// Says whether this is a second cluster, which must not write to the store of the first.
+    /// Says whether this is a *second cluster*, which was bootstrapped by accident beside the original cluster. A
+    /// second cluster must not write to the original's store.
     pub gate: Arc<Gate>,
-    /// What the replicas read their archived data with.
+    /// The reader through which the replicas read their archived data.
     pub archive: Arc<ArchiveReader>,
 }
 
@@ -44,7 +45,7 @@ impl Node {
         self.context.config.store.url.as_ref().map(ToString::to_string)
     }
 
-    /// Replaces or removes a document, and waits until this node sees that.
+    /// Replaces or removes a document, and waits until this node sees the change.
     pub(crate) async fn store<T: Document>(
         &self,
         value: Option<T>,
@@ -54,7 +55,7 @@ impl Node {
         let change = T::change(value.as_ref());
         match documents.compare_and_set(change, record).await? {
             DocumentOutcome::Stored(revision) => documents.catch_up(revision).await,
-            // The change has no condition.
+            // A conflict can't happen, because the change is unconditional.
             DocumentOutcome::Conflict(_) => {}
             DocumentOutcome::Full(why) => return Err(ApiError::new(ErrorCode::Overloaded, why)),
         }
@@ -80,7 +81,7 @@ impl Node {
         Ok(nodes)
     }
 
-    /// The data of a kind from before this time is due for the archive.
+    /// Returns the time before which the data of this kind of group is due for archiving.
     pub(crate) fn archived_before_ms(&self, kind: &KindSpec) -> Option<i64> {
         kind.archived_before_ms(&*self.services.view.get()?, self.now_ms())
     }

@@ -21,7 +21,7 @@ pub(crate) struct Opened {
     pub(crate) is_own: bool,
     /// Where the archive is, if there are items.
     pub(crate) archive: Option<ArchiveState>,
-    /// Another store with the archive, from which this one gets what it lacks.
+    /// Another store that has the archive. Objects that this store lacks are copied from there.
     pub(crate) source: Option<BackupStore>,
     /// The store's newest manifest, unless that is damaged.
     pub(crate) previous: Option<Manifest>,
@@ -65,7 +65,7 @@ pub(crate) async fn open(calls: Calls<'_>, order: &Order) -> Result<Opened, Back
     };
     opened.warnings.extend(lock_warning(&opened.store));
     // A scheduled backup that writes no header needn't compare keys with the other nodes. A requested backup always
-    // does, because that is how a key change is finished.
+    // compares them, because users request a backup to finish a key change.
     if opened.store.headers() == [HeaderState::Current; 2] && order.reason != Reason::Request {
         return Ok(opened);
     }
@@ -107,7 +107,7 @@ fn key_warning(own: u64, first_keys: FirstKeys, store: &BackupStore) -> Option<S
     ))
 }
 
-/// Returns a warning if only the cluster's copy of a header could open the store.
+/// Returns a warning if the store could be opened only with the cluster's copy of its header.
 fn lock_warning(store: &BackupStore) -> Option<String> {
     let cause = match store.headers() {
         [HeaderState::Broken, HeaderState::Broken] => {
@@ -164,7 +164,8 @@ impl Opening {
             Location::Missing(url) if !(self.is_own && self.order.take_over) => {
                 Ok(Err(Refusal::LostArchive(url)))
             }
-            // The backup reports the items that are missing as lost, and then archives nothing more.
+            // Continue without the archive. The backup reports the missing items as lost, and then archives nothing
+            // more.
             Location::Missing(_) | Location::Empty => Ok(Ok(Found {
                 store: self.open_or_create().await?,
                 source: None,
@@ -173,7 +174,7 @@ impl Opening {
         }
     }
 
-    /// The cluster's own store, which has to have the archive.
+    /// Opens the cluster's own store, and refuses it unless it has the archive.
     async fn find_own(&self, archive: ArchiveState) -> Result<Result<Found, Refusal>, StoreError> {
         let existing = match open_or_unlock(&self.config, &self.url, &archive.header).await {
             Err(StoreError::Empty(_)) => None,

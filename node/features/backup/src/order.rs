@@ -1,4 +1,4 @@
-//! What is asked of one backup.
+//! The parameters of one backup.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::outage::MAX_OUTAGE;
 pub(crate) struct Order {
     pub(crate) store: String,
     pub(crate) reason: Reason,
-    /// Whether the store is both taken over and accepted as it is.
+    /// Whether the cluster takes the store over from its owner, and accepts it even if it lacks archived data.
     pub(crate) take_over: bool,
     /// Whether the cluster has had a backup in this store.
     pub(crate) was_used: bool,
@@ -19,7 +19,8 @@ pub(crate) struct Order {
 }
 
 impl Order {
-    /// Whether a client is waiting for this backup, which has to precede the client's change.
+    /// Whether a client is waiting for this backup, because it must be made before the client's change (such as a
+    /// deletion).
     pub(crate) fn is_urgent(&self) -> bool {
         matches!(self.reason, Reason::Before(_))
     }

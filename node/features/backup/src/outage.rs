@@ -12,8 +12,8 @@ use crate::pinned::UploadError;
 /// For how long a backup waits for a store that throttles or is unreachable.
 pub(crate) const MAX_OUTAGE: Duration = Duration::from_secs(600);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5));
-/// The longest that a probe may take and still show that the store was available. A slower probe may have been retried,
-/// and so may have succeeded only because an outage ended.
+/// The maximum duration of a probe that still proves that the store was available. A slower probe may have been
+/// retried, and so may have succeeded only because an outage ended.
 const PROMPT_PROBE: Duration = Duration::from_secs(1);
 /// After this many successful probes, the node is blamed even if they were slow, because the store may just be far
 /// away.
@@ -43,7 +43,8 @@ pub(crate) fn is_unavailable(error: &StoreError) -> bool {
     matches!(error, StoreError::Unavailable { .. })
 }
 
-/// Whether the store itself says that it is unavailable. Silence may also mean that its address is wrong.
+/// Whether the store has itself responded that it is unavailable. A missing response doesn't count, because it may mean
+/// that the address is wrong.
 pub(crate) fn is_busy(error: &StoreError) -> bool {
     matches!(
         error,
@@ -57,7 +58,7 @@ pub(crate) fn is_busy(error: &StoreError) -> bool {
 /// Why a node's upload has failed.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// Another replica may succeed.
+    /// The fault is with this node, so another replica may succeed.
     Node(UploadError),
     /// The store doesn't work for the coordinator either.
     Store(UploadError),
@@ -132,7 +133,7 @@ mod tests {
             let probe = failing(probes, unavailable(true));
             upload_or_blame(Duration::ZERO, failing(uploads, error.clone()), probe)
         };
-        // The outage ends while the coordinator probes.
+        // The outage ends while the coordinator probes the store.
         assert_eq!(ended(1, 0).await, Ok(()));
         assert_eq!(ended(u32::MAX, u32::MAX).await, Err(Fault::Store(error.clone())));
         assert_eq!(ended(u32::MAX, 0).await, Err(Fault::Node(error.clone())));

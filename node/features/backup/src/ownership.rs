@@ -43,8 +43,8 @@ impl Claimant {
 }
 
 /// Makes this cluster the owner of an existing store. If the cluster has an archive, the store must be the archive's
-/// store or a copy of it. Otherwise the present owner would lose a store that this cluster can't use. The next backup
-/// checks whether a copy is complete.
+/// store or a copy of it. Otherwise the present owner would lose its store, and this cluster couldn't use it either.
+/// The next backup checks whether a copy is complete.
 pub(crate) async fn take_over(calls: Calls<'_>, url: StoreUrl, record: Change) -> Result<(), BackupError> {
     let node = calls.node;
     let store = open_existing(node, url).await?;

@@ -36,13 +36,13 @@ pub(crate) enum UploadError {
     /// The store or the replica needs an operator.
     #[error("{0}")]
     Failed(String),
-    /// A request to the store has failed, for a moment or for longer.
+    /// A request to the store has failed. The failure may be transient or permanent.
     #[error("{0}")]
     Request(String),
 }
 
 impl UploadError {
-    /// Whether the error needs an operator if it has happened repeatedly.
+    /// Whether an operator has to act if this error happens repeatedly.
     pub(crate) fn is_lasting(&self) -> bool {
         !matches!(self, UploadError::Unavailable(_))
     }
@@ -62,7 +62,7 @@ impl From<StoreError> for UploadError {
     }
 }
 
-/// Gives up on a disk that hangs, so that another replica can take over.
+/// Runs `work` with a timeout, so that another replica can take over if the disk hangs.
 async fn unless_stalled<T>(work: impl Future<Output = T>) -> Result<T, UploadError> {
     let stalled = |_| {
         failed(format!(
@@ -79,7 +79,7 @@ pub(crate) fn failed(error: impl ToString) -> UploadError {
 
 /// Throttles the reader of a state. It is called for the rows that are read.
 pub(crate) trait Pace: Send + Sync {
-    /// Called before `bytes` more bytes are added to `writer`. `share` is the part of the state that is done.
+    /// Called before `bytes` more bytes are added to `writer`. `share` is the fraction of the state that has been read.
     fn read(&self, bytes: u64, share: f64, writer: &GroupWriter) -> impl Future<Output = ()> + Send;
 }
 
@@ -166,7 +166,7 @@ fn gone() -> UploadError {
     UploadError::Unavailable("it holds no replica at the moment".into())
 }
 
-/// Makes every entry durable that was committed before the call. Returns the shard, if the replica is one.
+/// Flushes every entry that was committed before the call. Returns the shard, if the replica belongs to a shard.
 pub(crate) async fn catch_up_and_flush(
     services: &NodeServices,
     replica: &Replica,
@@ -194,7 +194,7 @@ pub(crate) async fn catch_up_and_flush(
     Ok(Some(open))
 }
 
-/// Waits until all that is applied now is durable.
+/// Waits until all entries that have been applied so far are durable.
 async fn flush(services: &NodeServices, replica: &ShardReplica) {
     let applied = replica.storage().applied();
     let mut flush_at = Instant::now();
@@ -207,7 +207,8 @@ async fn flush(services: &NodeServices, replica: &ShardReplica) {
     }
 }
 
-/// Waits for the compaction of the new flushes. They would otherwise be uploaded now, and again once they are compacted.
+/// Waits until the newly flushed blocks are compacted. Their data would otherwise be uploaded now, and again after the
+/// compaction.
 async fn compact(services: &NodeServices, shard: &Arc<Shard>) {
     let upcoming = shard.announce_backup();
     let deadline = Instant::now() + COMPACTION_TIMEOUT;

@@ -1,4 +1,5 @@
-//! What the leader of the meta group does: it makes the backups that are requested or due, and thins old ones out.
+//! The loop on the leader of the meta group that makes the requested and the scheduled backups, and thins out old
+//! backups.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,11 +23,11 @@ use crate::uploads::Uploads;
 
 /// The longest pause after a scheduled backup has failed.
 const RETRY_MS: i64 = 5 * 60_000;
-/// The clock and the format level are looked at this often.
+/// The longest time between two checks of the clock and the format level.
 const MAX_SLEEP: Duration = Duration::from_secs(10);
-/// The pause after the meta group hasn't responded.
+/// The pause before a retry if the meta group hasn't responded.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Without a schedule, backups are expected this often.
+/// The interval at which backups are expected if there is no schedule.
 const UNSCHEDULED_INTERVAL_MS: i64 = 86_400_000;
 
 /// Makes backups whenever this node leads the meta group. It never returns.
@@ -47,7 +48,7 @@ pub(crate) async fn run(node: &Node, local: &Uploads) {
 
 async fn lead(node: &Node, local: &Uploads) {
     let mut documents = node.context.documents.subscribe(DocumentKind::Backups);
-    // Thinning counts the time that has elapsed. Each leader adds only the time of its own term, so none is counted
+    // Thinning depends on elapsed time. Each leader adds only the time of its own term, so that no time is counted
     // twice.
     let mut counted_until = Instant::now();
     let unwritten = Unwritten::default();
@@ -96,7 +97,7 @@ async fn step(
         Err(idle) => return Ok(idle),
     };
     let is_own_store = node.own_store().as_ref() == Some(&order.store);
-    // A backup before a change skips the recheck, because a client is waiting for it.
+    // A backup that precedes a client's change skips the recheck, because the client is waiting for it.
     let rechecks =
         is_own_store && order.recheck == Recheck::NONE && !matches!(order.reason, Reason::Before(_));
     if rechecks {
@@ -140,7 +141,7 @@ async fn note_held(node: &Node, backups: Vec<BackupId>) -> Result<(), ApiError> 
     node.store(Some(held), None).await
 }
 
-/// Adds a warning to the outcome of the last attempt.
+/// Adds a warning that old backups couldn't be removed to the outcome of the last attempt.
 async fn note_unremoved(node: &Node, mut outcome: Outcome, error: &StoreError) -> Result<(), ApiError> {
     let advice = if error.is_damage() {
         "; `quorate backup verify` names the backups that are damaged, and `quorate backup delete BACKUP` deletes them"
@@ -170,7 +171,7 @@ fn due_recheck(queue: &Queue, interval_ms: i64, now_ms: i64) -> Recheck {
     Recheck { from_ms, until_ms }
 }
 
-/// The next backup with the requests that it serves, or the time until one is due.
+/// Returns the next backup with the requests that it serves, or the time until a backup is due.
 fn next_order(
     queue: &Queue,
     own: Option<String>,
@@ -201,7 +202,8 @@ fn next_order(
         return Ok((order, requests.map(|request| request.number).collect()));
     }
     let store = own.filter(|_| interval_ms > 0).ok_or(Duration::MAX)?;
-    // The distance is absolute, so that a time far in the future, from a clock that was wrong, doesn't delay backups.
+    // Use the absolute difference, so that a time far in the future, which a wrong clock has recorded, doesn't delay
+    // backups.
     let left_ms =
         |since_ms: i64, pause_ms: i64| pause_ms.unsigned_abs().saturating_sub(now_ms.abs_diff(since_ms));
     let failed = queue.failed.as_ref().filter(|failed| failed.store == store);
@@ -273,8 +275,8 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
     }
 }
 
-/// Thins old backups and deletes unused objects. This runs between backups, so no upload relies on an object that it
-/// deletes (BAK-3). Returns the last backups of former histories that are held.
+/// Thins old backups and deletes unused objects. This runs between backups, so that it deletes no object that an upload
+/// relies on (BAK-3). Returns the held backups that each end a former history.
 async fn remove_old(
     calls: Calls<'_>,
     elapsed: Duration,

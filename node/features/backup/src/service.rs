@@ -1,4 +1,5 @@
-//! Implements [`BackupApi`]. Requests go through the meta group, so any node takes them, and they outlive a leader.
+//! Implements [`BackupApi`]. Requests are stored in the meta group, so any node accepts them, and they survive a change
+//! of leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +31,7 @@ use crate::{archive_status, ownership, schedule, stopped};
 pub const STORE_SETUP: &str = "store.url or the keys of backup";
 /// How long a deletion waits for its backup.
 const MAX_WAIT: Duration = Duration::from_secs(600);
-/// For this long after its last backup, a cluster is taken to have a store.
+/// A cluster is assumed to have a store for this long after its last backup.
 const STORE_IN_USE: Duration = Duration::from_secs(86_400);
 const WITHOUT_BACKUP: &str =
     "To go on without a backup, add --no-backup to the command, or no_backup=true to the request";
@@ -125,7 +126,8 @@ impl Backups {
         }
     }
 
-    /// Returns the reason why this node doesn't continue the cluster's backups, or `None` if they haven't stopped.
+    /// Returns the reason why this node doesn't continue the cluster's backups, or `None` if the backups haven't
+    /// stopped.
     fn stopped(&self, documents: &Documents) -> Result<Option<String>, ApiError> {
         let queue = Queue::read(documents)?.unwrap_or_default();
         let interval_ms = self.node.own_store().map(|_| self.node.interval_ms());
@@ -165,7 +167,8 @@ impl Backups {
         Ok(url)
     }
 
-    /// Fails if this is a second cluster. By changing the store, it would take the store away from the first cluster.
+    /// Fails if this is a *second cluster*, which was bootstrapped by accident beside the original cluster. By writing
+    /// to the store, it would take the store away from the original.
     fn check_first_cluster(&self) -> Result<(), ApiError> {
         match self.node.services.gate.second_cluster() {
             Some(why) => Err(ApiError::new(ErrorCode::Disabled, why)),
@@ -177,7 +180,8 @@ impl Backups {
         Duration::from_millis(self.node.now_ms().abs_diff(outcome.finished_ms))
     }
 
-    /// Refuses a change on a node without a store, if the other nodes make backups.
+    /// Fails if the cluster has made a backup recently. A node without a store calls this before a change, because it
+    /// can't make the backup that the change needs.
     fn check_no_store(&self) -> Result<(), ApiError> {
         let queue = Queue::read(&self.node.context.documents.local())?;
         match queue.and_then(|queue| queue.newest) {
@@ -231,7 +235,8 @@ impl BackupApi for Backups {
             backup: quiet.backup.to_string(),
             hidden_until_ms: quiet.hidden_until_ms,
         });
-        // The status of a quiet cluster already says that it makes no backups.
+        // Leave this out for a cluster that was restored and not resumed (a *quiet* one), whose status already says
+        // that it makes no backups.
         let stopped = self.stopped(&documents)?.filter(|_| quiet.is_none());
         let held = Held::read(&documents)?.filter(|_| in_store(&queue.newest).is_some());
         Ok(BackupStatus {
@@ -301,8 +306,8 @@ impl BackupApi for Backups {
             let Some(store) = self.node.own_store() else {
                 return self.check_no_store();
             };
-            // A quiet cluster can't make a backup. The one that it was restored from is no substitute, because it lacks
-            // the writes that the cluster has accepted since.
+            // A cluster that was restored and not resumed can't make a backup. The backup that it was restored from is
+            // no substitute, because it lacks the writes that the cluster has accepted since.
             if self.node.services.view.known()?.is_quiet() {
                 let what = format!(
                     "nothing was changed, because a restored cluster makes no backups until `quorate cluster resume`. \

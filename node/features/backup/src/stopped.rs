@@ -1,10 +1,10 @@
-//! Whether the backups of a cluster have stopped, without an administrator's confirmation.
+//! Detects that the backups of a cluster have stopped without an administrator's confirmation.
 
 use quorate_fault::mutant;
 
 use crate::documents::{Queue, Schedule};
 
-/// Returns the reason why a node doesn't continue the cluster's backups, or `None` if they haven't stopped.
+/// Returns the reason why a node doesn't continue the cluster's backups, or `None` if the backups haven't stopped.
 /// `interval_ms` is `None` if the node has no store.
 pub(crate) fn reason(queue: &Queue, schedule: Option<Schedule>, interval_ms: Option<i64>) -> Option<String> {
     if mutant!("backups_end_silently") {

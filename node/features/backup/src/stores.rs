@@ -32,7 +32,7 @@ pub(crate) async fn find_store(
     }
 }
 
-/// The store that the coordinator has found at `url`, for an upload.
+/// Opens the store at `url` for an upload. It must have the `id` that the coordinator has found there.
 pub(crate) async fn open_store(config: &Config, url: &str, id: u128) -> Result<BackupStore, UploadError> {
     let url: StoreUrl = url.parse().map_err(UploadError::Failed)?;
     let other = || {

@@ -128,7 +128,8 @@ impl Uploads {
         }
     }
 
-    /// Begins the upload unless it is known. Returns when it has ended, or after a second.
+    /// Starts the upload, unless it was already started. Returns its status when the upload has ended, or after a
+    /// second.
     pub(crate) async fn poll(&self, request: &UploadRequest) -> UploadStatus {
         let begin = |status| {
             let uploads = self.clone();

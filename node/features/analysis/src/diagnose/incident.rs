@@ -121,7 +121,7 @@ impl Incident {
     }
 
     /// Finds three changes from the point `from` on: the largest at the focus, the largest near the focus, and the
-    /// largest anywhere. Returns the change that is nearest to the focus.
+    /// largest anywhere. Returns the nearest to the focus among those that exceed the noise.
     fn nearest(values: &[f64], from: usize, focus: Focus) -> Option<Incident> {
         let found = [MIN_SLACK, focus.near, values.len()]
             .into_iter()

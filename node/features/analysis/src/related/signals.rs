@@ -62,7 +62,7 @@ pub(super) fn has_condition_on(aspect: &Aspect, conditions: &[Condition]) -> boo
         .any(|condition| aspect.stream_labels.contains(&&*condition.name))
 }
 
-/// Who reads, and in which time range.
+/// The caller, the time range and the options of a read.
 #[derive(Clone, Copy)]
 pub(crate) struct Scan<'a> {
     pub(crate) caller: &'a Caller,
@@ -75,7 +75,7 @@ pub(super) trait Signal: Sync {
     /// Returns the labels or attributes in which this signal's records may have an aspect.
     fn names(&self, aspect: &Aspect) -> Vec<&'static str>;
 
-    /// Whether a record meets all conditions.
+    /// Whether any record meets all conditions.
     fn has(&self, conditions: &[Condition]) -> impl Future<Output = Result<bool, ApiError>> + Send;
 
     /// The values of a label or an attribute in the records that meet all conditions.
@@ -90,7 +90,7 @@ pub(super) trait Signal: Sync {
 pub(super) struct Lines<'a> {
     api: &'a dyn LineApi,
     scan: Scan<'a>,
-    /// The labels that any stream has. Knowing them saves a request for each other label.
+    /// The names of the labels that occur in at least one stream. A label that isn't listed needs no request.
     labels: Listed<String>,
     /// A condition that the streams must not meet.
     excluded: Option<Condition>,
@@ -114,7 +114,7 @@ impl<'a> Lines<'a> {
         })
     }
 
-    /// The lines that pass a label filter, which also sees their metadata.
+    /// Restricts these lines to those that pass a label filter. The filter also applies to their metadata.
     pub(super) fn passing(&self, filter: &str) -> Lines<'a> {
         Lines {
             stages: format!(" | {filter}"),
@@ -122,7 +122,7 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// The lines outside the streams that meet a condition, if one is given.
+    /// Restricts these lines to the streams that don't meet `condition`, if it is given.
     pub(super) fn outside(self, condition: Option<&Condition>) -> Lines<'a> {
         Lines {
             excluded: condition.cloned(),
@@ -142,7 +142,7 @@ impl<'a> Lines<'a> {
         format!("{{{}}}", matchers.join(", "))
     }
 
-    /// Whether a stream may have a label.
+    /// Whether any stream may have the label `name`. This is always true if the list of labels is incomplete.
     pub(super) fn has_label(&self, name: &str) -> bool {
         self.labels.is_incomplete || self.labels.entries.iter().any(|label| label == name)
     }

@@ -142,7 +142,8 @@ async fn a_series_finds_its_own_streams_or_none() {
         ),
         // A program in a container doesn't know the name of its Node.
         ("job=nginx node=worker-7", r#"{service_name="nginx"}"#),
-        // The only candidates are those of another service, host, namespace, pod or environment.
+        // These series select nothing, because the only candidate streams belong to another service, host, namespace,
+        // pod or environment.
         ("job=billing instance=1", "{}"),
         ("job=prod/checkout", "{}"),
         ("job=integrations/node_exporter instance=silent", "{}"),
@@ -234,7 +235,7 @@ fn a_volume_is_not_about_the_kubelet_that_reports_it() {
     assert!(!names_something(&of_subject(&series)));
 }
 
-/// Lines whose searches time out if they have a label filter.
+/// A fake store of lines in which searches with a label filter time out.
 struct SlowMetadata(FakeLines);
 
 impl LineApi for SlowMetadata {

@@ -20,7 +20,7 @@ use super::replica::Replicas;
 use crate::jobs::{self, CALL_TIMEOUT};
 use crate::node::Node;
 
-/// How long the status of the archive waits for a group's response. Groups that take longer are left out of it.
+/// How long a request for the archive's status waits for a group. Groups that take longer are left out of the status.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The nodes of a group, reached through the meta group. Shards don't accept requests of this kind, and every node has
@@ -53,7 +53,8 @@ impl GroupNetwork for ThroughMeta {
     }
 }
 
-/// The items that the groups list. These lists define the archive, whatever a document says (ARC-8).
+/// The items that the groups list. These lists define the archive, even if a document in the meta group disagrees
+/// (ARC-8).
 #[derive(Debug)]
 pub(crate) struct Listing {
     pub(crate) items: BTreeSet<ItemRef>,
@@ -61,7 +62,7 @@ pub(crate) struct Listing {
     pub(crate) is_whole: bool,
 }
 
-/// How the first lines of the other nodes' key files compare with this node's.
+/// The result of comparing the first key in the other nodes' key files with the first key in this node's file.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum FirstKeys {
     Equal,
@@ -84,7 +85,7 @@ impl Calls<'_> {
         group.clone().with_network(Arc::new(ThroughMeta { group, meta }))
     }
 
-    /// Asks the first node of a group that can respond.
+    /// Sends a request to the nodes of a group in turn, until one of them responds.
     pub(super) async fn ask(&self, group: GroupId, step: Step, timeout: Duration) -> Result<Reply, ApiError> {
         let request = Request { group, step };
         let deadline = Instant::now() + timeout;
@@ -116,8 +117,8 @@ impl Calls<'_> {
         })
     }
 
-    /// Runs the same work on each of `nodes`, and returns their replies. Fails with the error of the first node that
-    /// didn't do it.
+    /// Runs the same work on each of `nodes`, and returns their replies. Fails with the error of the first node on
+    /// which the work failed.
     pub(super) async fn run_on_all(
         &self,
         nodes: &[u64],

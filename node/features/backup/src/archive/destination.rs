@@ -1,4 +1,4 @@
-//! Which stores can take a backup of a cluster that has an archive.
+//! Decides which stores can take a backup of a cluster that has an archive.
 
 use quorate_api::ApiError;
 use quorate_archive::ItemRef;
@@ -12,7 +12,8 @@ use crate::documents::Document as _;
 use crate::outage::is_busy;
 use crate::stores::find_store;
 
-/// How many items are looked up in a store. A store that has none of them is not the one with the archive.
+/// The number of items that are looked up to recognize the archive's store. A store that has none of them doesn't hold
+/// the archive.
 const ITEMS_SOUGHT: usize = 16;
 
 /// Why a backup can't go to a store.
@@ -42,8 +43,7 @@ pub(crate) enum Refusal {
 }
 
 impl Refusal {
-    /// Returns the refusal for the case that the cluster's own store at `url` doesn't have the archive, or not all of
-    /// it.
+    /// Returns the refusal to use when the cluster's own store at `url` lacks the archive or a part of it.
     pub(crate) fn of_own(url: &str, state: &ArchiveState) -> Refusal {
         if url == state.store {
             return Refusal::LostArchive(url.into());
@@ -85,8 +85,8 @@ impl Known {
         if mutant!("document_decides_archive") {
             return Ok(Known::Listed(Vec::new()));
         }
-        // If a group doesn't respond, its items are missing here. No data is lost by that, because the backup names
-        // everything that a group uploads.
+        // If a group doesn't respond, its items are missing from this listing. That loses no data, because the backup
+        // names everything that a group uploads.
         let items = calls.listing().await?.items;
         Ok(Known::Listed(items.into_iter().take(ITEMS_SOUGHT).collect()))
     }
@@ -159,11 +159,13 @@ pub(crate) async fn check_own(
     }
     let source = match find_source(config, state, url).await {
         Err(error) if is_busy(&error) => return Err(error),
-        // The user has declared the old store gone, and a site that is gone fails every request permanently.
+        // Ignore other errors. The user has declared that the old store is gone, and requests to such a store fail
+        // permanently.
         source => source.ok().flatten(),
     };
     Ok(match source {
-        // A store with a different key could never receive the archive.
+        // Refuse a store that lacks the archive while the source still exists. It has a different key, so it could
+        // never receive the archive.
         Some(source) if !has_archive => Err(Refusal::ArchiveExists {
             url: url.to_string(),
             archive: source.url().into(),
@@ -172,8 +174,8 @@ pub(crate) async fn check_own(
     })
 }
 
-/// Opens a store other than the cluster's own as a copy of the store with the archive. Returns the copy and that
-/// source. The source isn't needed if the copy has all items.
+/// Opens a store other than the cluster's own, as a copy of the store that has the archive (the source). Returns the
+/// copy and the source. The source isn't needed if the copy has all items.
 pub(crate) async fn open_copy(
     config: &Config,
     url: &StoreUrl,

@@ -14,7 +14,7 @@ pub(super) const MAX_PROBLEM_CHARS: usize = 200;
 /// A backup id that sorts before the id of every real backup.
 const BEFORE_ALL_BACKUPS: BackupId = BackupId(0);
 
-/// An item of which a backup has found an object missing or damaged.
+/// An item with an object that a backup has found missing or damaged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lost {
     /// The group that lists the item.
@@ -48,7 +48,7 @@ impl Document for ArchiveState {
 }
 
 impl ArchiveState {
-    /// The state of an archive that is in `store`, where no backup is known to name it yet.
+    /// Returns the state of an archive in `store` that no backup is known to name yet.
     pub(crate) fn at(store: &BackupStore) -> ArchiveState {
         ArchiveState {
             store: store.url().into(),

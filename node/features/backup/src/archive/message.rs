@@ -1,4 +1,4 @@
-//! What the coordinator of a backup asks of the replicas of a group, for the archive.
+//! The requests about the archive that the coordinator of a backup sends to the replicas of a group.
 
 use bytes::Bytes;
 use quorate_archive::{ArchiveUsage, Digest, Draft, ItemRef, Prepared};
@@ -23,12 +23,12 @@ pub(super) struct Request {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Step {
-    /// The leader commits an entry.
+    /// Asks the leader to commit an entry.
     Commit(Entry),
-    /// A replica does long work. The job number is random, and the same in all requests for that job.
+    /// Asks a replica to do long-running work. The job number is random, and the same in all requests for that job.
     Job(u64, Work),
     Usage,
-    /// The items that the group lists.
+    /// Asks for the items that the group lists.
     Items,
 }
 
@@ -50,8 +50,8 @@ pub(super) enum Work {
         store: (String, u128),
     },
     Digest(Draft),
-    /// Reads a whole item from the node's own `store.url`, which has to be the store with this id. Release 0.7.0
-    /// refuses this request.
+    /// Reads a whole item from the node's own `store.url`, which must be the store with this id. Release 0.7.0 refuses
+    /// this request.
     Read(u128, ItemRef),
     /// Opens a header of a store with the first key of the node's key file. Release 0.7.0 refuses this request.
     Unwrap(Vec<u8>),

@@ -1,4 +1,4 @@
-//! What a node does with its replicas for the archive, when the coordinator of a backup asks.
+//! The archive work that a node does with its replicas at the request of a backup's coordinator.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -23,8 +23,8 @@ use crate::node::Node;
 use crate::pinned::{self, UploadError, failed};
 use crate::stores::open_store;
 
-/// The most jobs that run at once. A node prepares one item at a time, and meanwhile reads or digests one for another
-/// node.
+/// The maximum number of concurrent jobs. A node prepares one item at a time. Meanwhile, it may read or compute the
+/// digest of one item that another node has prepared.
 const MAX_RUNNING: usize = 2;
 
 impl Status for Reply {
@@ -67,7 +67,7 @@ pub(crate) struct Replicas {
 }
 
 impl Replicas {
-    /// `bucket` throttles what is read for the store.
+    /// Creates the handle. `bucket` throttles the reading of the data that is uploaded to the store.
     pub(crate) fn new(node: Arc<Node>, bucket: Arc<TokenBucket<TokioRuntime>>) -> Replicas {
         Replicas {
             node,
@@ -192,8 +192,8 @@ impl Replicas {
     ) -> Result<Reply, UploadError> {
         let node = &self.node;
         let group = replica.id();
-        // If the URLs differed, queries would look for the item in a different store than the one in which it is
-        // verified here.
+        // Require the same URL. Otherwise queries would look for the item in a different store than the one in which it
+        // is verified here.
         if node.own_store().as_ref() != Some(&url) {
             return Err(failed(format!("its store.url is not {url}")));
         }

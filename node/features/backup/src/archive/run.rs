@@ -20,17 +20,17 @@ use super::message::{Entry, Reply, Work};
 use crate::documents::{Document as _, Queue};
 use crate::{background, outage};
 
-/// For how long a backup keeps starting to archive more items. A scheduled backup uses half its interval instead, if
-/// that is longer.
+/// The time during which a backup may start to archive more items. A scheduled backup uses half of its interval
+/// instead, if that is longer.
 const MIN_BUDGET: Duration = Duration::from_secs(60);
 /// The timeout for preparing an item, which takes a compaction and an upload. After this time, the node's disk probably
 /// hangs.
 const PREPARE_TIMEOUT: Duration = Duration::from_secs(1_800);
-/// How long another replica gets for its digest, in addition to `DIGEST_SLOWNESS` times the time that preparing the
-/// item took.
+/// The base timeout for another replica to compute its digest. The full timeout adds `DIGEST_SLOWNESS` times the time
+/// that it took to prepare the item.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(60);
 const DIGEST_SLOWNESS: u32 = 4;
-/// An entry lists at most this many items.
+/// The maximum number of items that one Raft entry lists.
 const ITEMS_PER_ENTRY: usize = 64;
 const NO_OTHER_REPLICA: &str = "no other replica responds";
 
@@ -52,7 +52,7 @@ impl Outcome {
 /// One backup's work on the archive.
 pub(crate) struct Archiving<'a> {
     calls: Calls<'a>,
-    /// The Raft index of the opening entry of each group that has committed one. See `open`.
+    /// For each group that has committed its opening entry, the Raft index of that entry. See `open`.
     opened: BTreeMap<GroupId, u64>,
     prepared: Mutex<BTreeMap<GroupId, Vec<Prepared>>>,
     uploaded_bytes: Mutex<BTreeMap<GroupId, u64>>,
@@ -101,8 +101,8 @@ impl<'a> Archiving<'a> {
         Ok(())
     }
 
-    /// Asks the replicas that were just uploaded to prepare items, because the store already has their blocks. A
-    /// failure only leaves the data where it is.
+    /// Asks the replicas that were just uploaded to prepare items. These replicas are chosen because the store already
+    /// has their blocks. If this fails, the data just stays where it is.
     pub(crate) async fn prepare(&self, entries: &[GroupEntry], store: &BackupStore, reason: &Reason) {
         let half = Duration::from_millis(self.calls.node.interval_ms().unsigned_abs() / 2);
         let budget = if *reason == Reason::Schedule {
@@ -149,7 +149,7 @@ impl<'a> Archiving<'a> {
                 .read_on_others((node, group), store, &prepared, timeout)
                 .await
             {
-                // The group's other items would fail in the same way.
+                // Give up on this group, because its other items would fail in the same way.
                 self.warn(group, &why);
                 continue;
             }
@@ -162,7 +162,8 @@ impl<'a> Archiving<'a> {
         }
     }
 
-    /// Whether a client is waiting for the next backup, which has to precede the client's change.
+    /// Whether a client is waiting for the next backup, because that backup must be made before the client's change
+    /// (such as a deletion).
     fn is_change_waiting(&self) -> bool {
         let queue = Queue::read(&self.calls.node.context.documents.local())
             .ok()
@@ -176,8 +177,8 @@ impl<'a> Archiving<'a> {
     }
 
     /// Makes every other node with a replica read the item from its own `store.url`, because each node drops its local
-    /// copy once the item is listed (ARC-9). A node that is down doesn't hold up archiving, as long as two nodes show
-    /// that the store is shared.
+    /// copy once the item is listed (ARC-9). A node that is down doesn't block archiving, as long as two nodes prove
+    /// that they share the store.
     async fn read_on_others(
         &self,
         (uploader, group): (u64, GroupId),
@@ -311,7 +312,8 @@ impl<'a> Archiving<'a> {
                 self.warnings.lock().insert(warning);
             }
             let mut lost = named.lost;
-            // The data of an item that isn't listed yet is still on the nodes, or in the item that it would replace.
+            // An item that was only prepared isn't reported as lost, and is just dropped. Its data is still on the
+            // nodes, or in the item that it would replace.
             if let Some(prepared) = outcome.prepared.get_mut(&group) {
                 let is_prepared =
                     |lost: &mut LostItem| prepared.iter().any(|one| one.item == Some(lost.item));
@@ -399,7 +401,8 @@ impl<'a> Archiving<'a> {
                 .insert(format!("archiving waits for the next backup: {}", error.message));
             return;
         }
-        // A store that has lost items is not trusted with the only copy of more data.
+        // List no further items if the store has lost some. Such a store is not trusted with the only copy of more
+        // data.
         if !outcome.lost.is_empty() {
             return;
         }

@@ -19,8 +19,8 @@ use super::survey::{Placement, ReplicaSurvey, Survey};
 use crate::documents::{Document as _, Seeds};
 use crate::restore::{HOLD_MS, source_of};
 
-/// How many replica ids a recovery skips. The lost nodes may have assigned ids that the survivors don't know of, but
-/// never this many.
+/// The number of replica ids that a recovery skips. The lost nodes may have assigned ids that the survivors don't know
+/// of, but far fewer than this.
 const SKIPPED_REPLICA_IDS: ReplicaId = 1_000_000;
 
 /// Why there is no plan.
@@ -51,7 +51,7 @@ pub(super) enum PlanError {
     Internal(String),
 }
 
-/// Returns a plan that only some survivors have applied, and the nodes that haven't.
+/// Returns a plan that only some survivors have applied, together with the nodes that haven't applied it.
 pub(super) fn unfinished(surveys: &[Survey]) -> Option<(Plan, Vec<u64>)> {
     surveys
         .iter()
@@ -79,7 +79,7 @@ struct Held<'a> {
     survey: &'a ReplicaSurvey,
 }
 
-/// What the survivors have of the cluster.
+/// The parts of the cluster's state that have survived.
 pub(super) struct Assessment<'a> {
     surveys: &'a [Survey],
     placement: &'a Placement,
@@ -108,7 +108,7 @@ fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
     let survives = |voter: &&ReplicaId| held.iter().any(|held| held.survey.replica == **voter);
     let is_majority = |voters: &Vec<ReplicaId>| voters.iter().filter(survives).count() * 2 > voters.len();
     let has_majority = best.survey.voters.iter().all(is_majority);
-    // An initial voter writes the entry at index 0 by itself.
+    // The entry at index 0 doesn't count as received, because an initial voter writes it by itself.
     let has_received = best.survey.last.is_some_and(|last| last.index > 0);
     (has_majority || has_received).then_some((best, has_majority))
 }
@@ -165,7 +165,7 @@ impl<'a> Assessment<'a> {
         Ok(assessment)
     }
 
-    /// The groups of which no replica has survived.
+    /// Returns the groups that have no surviving replica.
     pub(super) fn lost_groups(&self) -> Vec<GroupId> {
         let lost = self.stuck.iter().filter(|(_, best)| best.is_none());
         lost.map(|(group, _)| *group).collect()
@@ -205,14 +205,14 @@ impl<'a> Assessment<'a> {
         self.stuck.iter().map(describe).collect()
     }
 
-    /// The groups whose newest survivor lacks entries that `backup` has.
+    /// Returns the groups whose newest surviving replica lacks entries that `backup` has.
     pub(super) fn behind(&self, backup: &Manifest) -> Vec<GroupId> {
         self.survivors_that(|survey| {
             backup.group(survey.group).map(|entry| entry.log_index) > survey.last.map(|last| last.index)
         })
     }
 
-    /// The groups whose newest survivor is damaged.
+    /// Returns the groups whose newest surviving replica is damaged.
     pub(super) fn damaged(&self) -> Vec<GroupId> {
         self.survivors_that(|survey| survey.is_damaged)
     }
@@ -319,8 +319,8 @@ impl<'a> Assessment<'a> {
             );
         }
         for &Held { node, survey } in self.stuck.values().flatten() {
-            // Every node needs a replica of the meta group, so these are added here. The planner adds the replicas of
-            // other groups later.
+            // Every node needs a replica of the meta group, so the other survivors get learners of it here. The planner
+            // adds the replicas of other groups later.
             let others = survivors
                 .iter()
                 .filter(|other| **other != node && survey.group == META_GROUP);

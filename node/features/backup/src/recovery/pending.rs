@@ -1,5 +1,5 @@
-//! The plan that a node has stored, and how its next start applies it. A crash at any step makes the start after it repeat
-//! all of them.
+//! Stores a recovery plan on a node, and applies it at the node's next start. After a crash at any step, the following
+//! start repeats all steps.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use super::plan::{MAGIC, Plan};
 
 /// The file that holds the plan until it is applied, together with the node's previous identity.
 const PENDING: &str = "RECOVERY";
-/// The file that holds the plan after it is applied, for survivors that have missed it.
+/// The file that holds the plan after it is applied, so that it can be passed to survivors that have missed it.
 const APPLIED: &str = "RECOVERED";
 pub(super) const VERSION: u8 = 1;
 

@@ -1,4 +1,4 @@
-//! What the survivors of a lost majority do.
+//! The plan that the surviving nodes carry out after a majority is lost.
 
 use quorate_cluster::MemberList;
 use quorate_cluster::meta::META_GROUP;
@@ -17,8 +17,8 @@ pub(super) struct Plan {
     pub(super) nodes: Vec<u64>,
     /// The replicas that become the only voters of their groups, with their nodes.
     pub(super) forced: Vec<(u64, LogKey)>,
-    /// The command for the meta group. The first node appends it to its forced log, or proposes it if that group has a
-    /// majority.
+    /// The command for the meta group. If that group has a majority, the first node proposes the command. Otherwise the
+    /// node appends it directly to the log of its replica in `forced`.
     pub(super) command: Vec<u8>,
     pub(super) roster: MemberList,
 }

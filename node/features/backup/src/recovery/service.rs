@@ -29,7 +29,7 @@ const MAX_NAMED_GROUPS: usize = 10;
 
 /// A node's part in a recovery.
 pub struct Recovery {
-    /// Names the store, for groups without a survivor.
+    /// The configuration. It names the store from which groups without a survivor are restored.
     pub config: Arc<Config>,
     /// The placement and the replicas.
     pub services: NodeServices,
@@ -81,7 +81,8 @@ impl Recovery {
         let own = self.peers.own();
         let view = view.get();
         for &LogKey { group, replica } in self.logs_at_start.iter().filter(|log| log.group != META_GROUP) {
-            // Without a view, every log counts, because it is unknown which ones are left over from removed replicas.
+            // Without a view of the cluster, every log counts, because it is unknown which logs are left over from
+            // removed replicas.
             let is_held = view.as_ref().is_none_or(|view| {
                 let info = view.groups.get(&group);
                 info.and_then(|info| info.held_by(own))
@@ -111,7 +112,7 @@ impl Recovery {
         Ok(surveys.collect())
     }
 
-    /// The backup for the groups without a survivor.
+    /// Returns the backup from which the groups without a survivor are restored.
     async fn source(
         &self,
         request: &PlanRecoveryRequest,
@@ -267,7 +268,8 @@ impl Recovery {
                 "the plan is not for node {own} as it is now; run the command again"
             )));
         }
-        // Once the first node has applied the plan, the others have to apply it too, even if a lost node returns.
+        // Only the first node refuses the plan if a lost node has returned. Once the first node has applied the plan,
+        // the other nodes have to apply it too.
         let has_returned = |node: &u64| !plan.nodes.contains(node) && self.runs_with_data(*node);
         match self.peers.others().into_iter().find(has_returned) {
             Some(node) if plan.nodes.first() == Some(&own) => Err(refused(PlanError::Alive(node))),

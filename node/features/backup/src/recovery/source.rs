@@ -1,4 +1,4 @@
-//! What the store can contribute to a recovery.
+//! Finds and verifies the backups that a recovery can use.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use super::assessment::Assessment;
 use crate::background;
 use crate::restore::source_of;
 
-/// How long to wait for the store. It may be lost with the nodes, and a recovery that doesn't need it must not wait for
-/// it.
+/// The timeout for the store. The store may have been lost together with the nodes, and must not block a recovery that
+/// doesn't need it.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a backup is of no use.
@@ -51,8 +51,8 @@ pub(super) async fn newest(
     }
 }
 
-/// The backup for the groups without a survivor. All their objects are read, because a plan can't be changed once it is
-/// applied.
+/// Returns the backup from which the groups without a survivor are restored. It first reads all objects of those
+/// groups, because a plan can't be changed once it is applied.
 pub(super) async fn verified(
     config: &StoreConfig,
     choice: Choice,
@@ -60,13 +60,15 @@ pub(super) async fn verified(
 ) -> Result<Manifest, SourceError> {
     let (store, manifest) = match (find(config, choice).await?, assessment.restored()) {
         (found, restored) if assessment.is_own(&found.1) || restored == Some(found.1.id) => found,
-        // The cluster has made no backup since its restore, and the newest one may be from the original cluster.
+        // The newest backup is from another cluster, so this cluster has made none since its restore. Use the backup
+        // that it was restored from.
         (_, Some(restored)) if choice == Choice::Newest => find(config, Choice::Named(restored)).await?,
         ((_, foreign), _) => return Err(SourceError::Foreign(foreign.id)),
     };
     let lost: Vec<GroupId> = assessment.lost_groups();
     background::run(async move {
-        // Several lost shards may have been split from the same shard of the backup.
+        // Collect the indexes in a set, because several lost shards may have been split from the same shard of the
+        // backup.
         let entries = lost.into_iter().filter_map(|group| source_of(&manifest, group));
         let indexes: BTreeSet<ObjectRef> = entries.map(|entry| entry.index).collect();
         for index in indexes {

@@ -1,4 +1,4 @@
-//! What a survivor knows and has.
+//! The survey, in which a surviving node reports its replicas and its view of the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -19,8 +19,8 @@ use super::{Download, HOLD_MS, RestoreError};
 use crate::background;
 use crate::documents::{Document as _, Held, Progress, Queue, Quiet, Seeds};
 
-/// A restore doesn't warn if at most this much of the backup's time range has expired. Even a recent backup has that
-/// much data past the retention.
+/// A restore doesn't warn if at most this much of the backup's time range has expired. Even a recent backup has about
+/// this much data that is past the retention.
 const UNREMARKABLE_MS: i64 = 2 * 3_600_000;
 
 /// A backup whose objects exist, and that this version can restore.
@@ -32,7 +32,7 @@ pub struct Restore {
     local_bytes: LocalBytes,
 }
 
-/// The size of the objects of a backup that a restore downloads.
+/// The size of the objects that a restore downloads from a backup.
 #[derive(Default)]
 struct LocalBytes {
     of_shards: u64,

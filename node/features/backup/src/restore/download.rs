@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::RestoreError;
 use crate::background;
 
-/// One group of a backup, and what becomes of it.
+/// The parameters for downloading and installing one group of a backup.
 pub struct Download<'a> {
     /// The store that has the backup.
     pub store: &'a BackupStore,
@@ -21,7 +21,7 @@ pub struct Download<'a> {
     pub entry: &'a GroupEntry,
     /// The voters of the new group.
     pub voters: &'a [ReplicaId],
-    /// Until this time, samples that pass their retention are only hidden.
+    /// Until this time, samples that pass their retention are hidden but not deleted.
     pub held_until_ms: i64,
     /// Blocks without samples in this inclusive window are left out.
     pub window_ms: (i64, i64),
@@ -43,8 +43,8 @@ struct SectionDownload<'a> {
 }
 
 impl Download<'_> {
-    /// Installs the state durably, and blocks meanwhile. A shard keeps what has arrived, and another call resumes from
-    /// there.
+    /// Installs the state durably. This call blocks. If it fails, a shard keeps the rows that have arrived, and the
+    /// next call resumes from there.
     pub fn install(&self, machine: &dyn StateMachine) -> Result<(), RestoreError> {
         self.install_part(machine, None)
     }
@@ -75,7 +75,7 @@ impl Download<'_> {
             .map(GroupIndex::without_items)
     }
 
-    /// A function that returns the rows of `objects`, one object at each call.
+    /// Returns a function that yields the rows of `objects`, one object per call.
     fn reader(
         &self,
         index: &GroupIndex,
@@ -151,8 +151,8 @@ impl Download<'_> {
         Ok(writer.write(seed.last_frame())?)
     }
 
-    /// Reads the rows of series in a separate pass, because the first frame must already say which series belong to the
-    /// child.
+    /// Reads the rows of series in a separate first pass, because the first frame must already say which series belong
+    /// to the child shard.
     fn read_series(&self, index: &GroupIndex, split: &mut Split<'_>) -> Result<(), RestoreError> {
         (self.progress)(0.0);
         let download = Download {

@@ -22,10 +22,11 @@ pub use seeded::Seeder;
 pub(crate) use split::source_of;
 pub use split::{AskedShards, unresumed_shards};
 
-/// How long samples of a backup that are older than the retention are only hidden.
+/// How long after a restore the backup's samples that are older than the retention stay hidden before they are deleted.
 pub(crate) const HOLD_MS: i64 = 24 * 3_600_000;
 
-/// The backup that a cluster with these documents was restored from. `None` also after a later recovery.
+/// Returns the backup that the cluster with these documents was restored from. Returns `None` if it wasn't restored, or
+/// has been recovered since.
 pub fn restored_backup(documents: &Documents) -> Option<BackupId> {
     let seeds = Seeds::read(documents)
         .ok()?
@@ -48,7 +49,7 @@ pub enum RestoreError {
     /// The state can't be installed on this node.
     #[error(transparent)]
     Install(#[from] std::io::Error),
-    /// The backup's shards can't be split into as many as were asked for.
+    /// The backup's shards can't be split into the requested number of shards.
     #[error("backup {backup}: {why}. To restore it as it is, set shards to {shards}")]
     Shards {
         /// The name of the backup.
@@ -58,7 +59,7 @@ pub enum RestoreError {
         /// The reason.
         why: quorate_ring::RingError,
     },
-    /// The backup is incomplete, or not for this version.
+    /// The backup is incomplete, or this version can't restore it.
     #[error("backup {backup} can't be restored: {why}")]
     Unusable {
         /// The name of the backup.

@@ -21,7 +21,7 @@ use super::{Download, RestoreError};
 use crate::background;
 use crate::documents::{Document as _, Seeds};
 
-/// The progress is logged whenever it changes, so it is shown in steps of this many percent.
+/// The progress is rounded to steps of this many percent, because every change of it is logged.
 const PERCENT_STEP: u32 = 10;
 
 /// What a node needs to download seeds.
@@ -31,7 +31,7 @@ pub struct Seeder {
     instance: String,
     readiness: Arc<Readiness>,
     stop: CancellationToken,
-    /// The percent of each running download, by the name of its group.
+    /// The progress of each running download in percent, by the name of its group.
     running: Mutex<BTreeMap<String, u32>>,
 }
 
@@ -73,7 +73,7 @@ impl Seeder {
             .map(|initial| initial.replica)
             .collect();
         let is_member = info.members().any(|(held, _)| held.replica == replica.replica);
-        // Any other replica is filled by its leader.
+        // Only an empty initial member needs a seed. Any other replica gets its data from its leader.
         if !is_member || !initial_replicas.contains(&replica.replica) || machine.durable()?.position.is_some()
         {
             return Ok(());
@@ -82,8 +82,8 @@ impl Seeder {
         let Some(seeds) = seeds.filter(|seeds| seeds.groups.contains_key(&replica.group)) else {
             return Ok(());
         };
-        // Wait until this node has restarted with the recovery plan. Until then, it knows the series of the lost shard
-        // by ids that the new shard assigns to other series.
+        // Wait until this node has restarted with the recovery plan. Until then, the node still uses the series ids of
+        // the lost shard, and the new shard assigns those ids to other series.
         if self.instance != seeds.instance && !is_recovered_from(&self.instance, &seeds.instance) {
             return Err(io::Error::other(
                 "it waits for this node to apply the plan of `quorate cluster recover`",

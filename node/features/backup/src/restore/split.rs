@@ -1,7 +1,7 @@
-//! Restores a backup into more shards than it has.
+//! Restores a backup into a cluster with more shards than the backup has.
 //!
-//! Only the new ring is stored about a split. A shard's number, together with the number of shards in the backup,
-//! determines which of those is its parent. A recovery from the same backup therefore splits it in the same way.
+//! The new ring is all that is stored about a split. The parent of a new shard follows from the shard's number and the
+//! number of shards in the backup. A recovery from the same backup therefore splits it in the same way.
 
 use quorate_backup_store::{BackupId, GroupEntry, Manifest};
 use quorate_cluster::meta::{Cluster, is_shard};
@@ -18,8 +18,8 @@ use crate::documents::{Document as _, Quiet};
 pub enum AskedShards {
     /// The node has only the default, and accepts the existing number of shards.
     None,
-    /// The number comes from a file or the environment. Such settings are written for new clusters too, so a number
-    /// that doesn't fit must not keep a lost cluster from being restored.
+    /// The number comes from a file or the environment. Users write such settings for new clusters too, so a number
+    /// that doesn't fit the backup must not prevent the restore of a lost cluster.
     Configured(u32),
     /// The number comes from `--shards`. If it is higher than the backup's, the shards are split or the restore fails.
     /// A lower number is ignored and not refused, because release 0.6.0 accepts it.
@@ -69,8 +69,8 @@ pub(super) fn shards_of(manifest: &Manifest) -> u32 {
     shards.count() as u32
 }
 
-/// Returns the entry that a group is seeded from. The backup must be from the same cluster, or be the one that the
-/// cluster was restored from.
+/// Returns the manifest entry that a group is seeded from. The backup must have been made by this cluster, or be the
+/// backup that this cluster was restored from.
 pub(crate) fn source_of(manifest: &Manifest, group: GroupId) -> Option<&GroupEntry> {
     let parent = || is_shard(group).then(|| parent_of(group, shards_of(manifest)));
     manifest.group(group).or_else(|| manifest.group(parent()?))

@@ -1,6 +1,8 @@
-//! The disk cache of frames. They are appended to a few files, and the oldest file is dropped when there are too many.
+//! The disk cache of frames. Frames are appended to a few files, and the oldest file is dropped when there are too many
+//! files.
 //!
-//! The files have no names. So a process that ends leaves nothing, and the cache has no format that must stay readable.
+//! The files are anonymous. So a process leaves nothing behind when it ends, and the cache has no format that must stay
+//! readable.
 
 use std::collections::{HashMap, VecDeque};
 use std::fs::File;
@@ -13,7 +15,7 @@ use parking_lot::Mutex;
 
 use crate::keys::Name;
 
-/// A full cache has this many files.
+/// The number of files in a full cache.
 const SEGMENTS: u64 = 16;
 
 /// The name of an item, and the number of a frame.
@@ -25,7 +27,8 @@ pub struct CacheSpace {
     pub dir: PathBuf,
     /// The largest size of the cache.
     pub bytes: u64,
-    /// How many bytes can be written before writes of the node are refused; `None` if that is unknown.
+    /// Returns how many more bytes can be written to the disk before the node refuses writes, or `None` if that is
+    /// unknown.
     pub headroom_bytes: Box<dyn Fn() -> Option<u64> + Send + Sync>,
 }
 
@@ -93,8 +96,8 @@ impl DiskCache {
         self.capacity_with(self.bytes())
     }
 
-    /// Returns the capacity of a cache that holds `bytes`. The cache leaves the node half of the space that both could
-    /// use, so it shrinks before the disk is full.
+    /// Returns the capacity of a cache that holds `bytes`. The cache takes at most half of the space that it and the
+    /// node compete for, so it shrinks before the disk is full.
     fn capacity_with(&self, bytes: u64) -> u64 {
         let headroom_bytes = (self.space.headroom_bytes)().unwrap_or(u64::MAX);
         self.space.bytes.min(headroom_bytes.saturating_add(bytes) / 2)
@@ -134,7 +137,8 @@ impl DiskCache {
         None
     }
 
-    /// Caches bytes if there is room, and returns whether it did. A disk that fails only costs requests to the store.
+    /// Caches bytes if there is room, and returns whether it cached them. A disk error isn't reported, because it only
+    /// causes more requests to the store.
     pub(super) fn put(&self, key: Key, bytes: &[u8], was_read: bool) -> bool {
         let Some((file, offset)) = self.reserve(key, bytes.len() as u64) else {
             return false;

@@ -1,4 +1,4 @@
-//! Finds the backups that still have the data of lost items, and holds them (ARC-12).
+//! Finds the backups that still have the data of lost items, and puts a hold on those backups (ARC-12).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,12 +13,14 @@ use crate::store::BackupStore;
 
 const LABEL: &str = "held because archived data is lost";
 
-/// A backup from before an item was listed, whose objects for the item's group still exist.
+/// A backup that still has the data of a lost item: it was made before the item was listed, and its objects for the
+/// item's group still exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fallback {
     /// The name of the backup.
     pub backup: BackupId,
-    /// Whether the item was made from this backup's data. An earlier backup lacks what was written after it.
+    /// Whether the item was made from this backup's data. If not, the backup is older, and lacks the data that was
+    /// written after it.
     pub is_whole: bool,
 }
 
@@ -71,7 +73,7 @@ impl BackupStore {
         Ok(fallbacks)
     }
 
-    /// Holds these backups, and gives those without a label one that says why.
+    /// Puts a hold on these backups. A backup that has no label gets a label with the reason.
     pub async fn hold_fallbacks(&self, backups: &BTreeSet<BackupId>) -> Result<(), StoreError> {
         let change = |contents: &mut Contents| {
             for &id in backups {
@@ -94,7 +96,8 @@ impl BackupStore {
 fn has_data(index: &GroupIndex, lost: &LostItem, present: &BTreeMap<String, u64>) -> Option<bool> {
     let section = section_of(index, &lost.item);
     let local = paths_of(index.sections.iter().filter(|section| section.item().is_none()));
-    // The lost item may have replaced one of the other items that this backup lists.
+    // The lost item may have replaced another item that this backup lists. The backup is of no use if that item's
+    // objects are lost too.
     let listed = index
         .sections
         .iter()

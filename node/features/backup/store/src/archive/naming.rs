@@ -1,5 +1,5 @@
-//! Makes the index of a backup name all objects of a group's items, so that collecting, copying and verifying treat them
-//! like any others (ARC-6).
+//! Adds all objects of a group's archived items to the index of a backup. Garbage collection, copying and verification
+//! then treat them like any other objects (ARC-6).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -14,7 +14,7 @@ use crate::manifest::{
 use crate::recheck::Recheck;
 use crate::store::{BackupStore, CONCURRENT_REQUESTS, rows_of};
 
-/// An item of which an object is missing or damaged.
+/// An item with a missing or damaged object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostItem {
     /// The item.
@@ -25,24 +25,25 @@ pub struct LostItem {
     pub(super) paths: BTreeSet<String>,
 }
 
-/// What naming the items of a group has found.
+/// The result of adding a group's items to its index.
 #[derive(Debug, Default)]
 pub struct NamedItems {
     /// How many items the index names.
     pub items: usize,
     /// The items that are lost.
     pub lost: Vec<LostItem>,
-    /// Why an object that the store has can't be read, as in a storage class that needs a restore.
+    /// The error for an object that exists but can't be read, for example because its storage class needs a restore
+    /// first.
     pub unreadable: Option<StoreError>,
 }
 
 /// How the objects of items are checked.
 pub struct ItemCheck<'a> {
-    /// The objects that are read, besides those whose size is wrong.
+    /// Selects the objects that are read back. Objects with a wrong size are always read.
     pub recheck: Recheck,
-    /// All objects of these items are read, because one was found lost before.
+    /// The items that were found lost before. All of their objects are read.
     pub suspects: BTreeSet<ItemRef>,
-    /// The store that has the archive, if this is a copy of it. What is missing here is copied from there.
+    /// The store that has the archive, if this store is a copy of it. Missing objects are copied from there.
     pub source: Option<&'a BackupStore>,
 }
 
@@ -55,8 +56,8 @@ struct Found {
 }
 
 impl BackupStore {
-    /// Replaces the index of a group by one that names every object of its items and of those that were `prepared`.
-    /// `previous` is its index in the last backup.
+    /// Replaces the index of a group by an index that names every object of the group's items and of the `prepared`
+    /// items. `previous` is the group's index in the last backup.
     pub async fn name_items(
         &self,
         entry: &mut GroupEntry,
