@@ -1,5 +1,5 @@
-//! A signal in one file: notes. A note is a text with a stream and a time. It has no ids, notes are sorted by stream, and the
-//! index has their words.
+//! A complete signal in one file: notes. A note is a text with a stream and a time. Notes have no ids and are sorted by
+//! stream. The index has their words.
 
 use std::sync::Arc;
 
@@ -124,11 +124,11 @@ impl GroupSignal for Notes {
     const SPEC: &'static SignalSpec = &NOTE_GROUPS;
 
     type Record = Note;
-    /// The notes with this body, or all.
+    /// Selects the notes with this body, or all notes if it is `None`.
     type Query = Option<String>;
     /// The time, service and body of each note.
     type Response = Vec<(u64, String, String)>;
-    /// The notes of this service.
+    /// Deletes the notes of this service.
     type Deletion = String;
 
     fn placement_key(note: &Note) -> u128 {

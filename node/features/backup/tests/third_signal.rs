@@ -45,7 +45,7 @@ impl Spawner for Tasks {
     }
 }
 
-/// The journal of a testbed is never erased.
+/// A `LogSpace` that does nothing, because the journal of a testbed is never erased.
 struct NoFiles;
 
 impl quorate_replica::LogSpace for NoFiles {
@@ -169,7 +169,7 @@ fn note(time_ns: u64) -> Note {
     }
 }
 
-/// The times of the notes that the scan finds, after a check of their other columns.
+/// Scans the notes, checks their other columns, and returns their times.
 async fn scanned(node: &Served, body: Option<&str>) -> Vec<u64> {
     let route = |placement: Placement| {
         placement
@@ -363,7 +363,8 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
         );
         assert_eq!(scanned(&nodes[0], None).await, all);
     }
-    // A flush into a directory that is gone would end the process.
+    // Stop the tasks before the directories are removed, because a flush into a missing directory would end the
+    // process.
     tasks.shutdown().await;
     testbed.stop().await;
 }

@@ -17,9 +17,10 @@ const MAX_TEXT_BYTES: usize = 64 << 10;
 const MAX_TAGS: usize = 20;
 /// The most bytes of a tag, and of the uid of a dashboard.
 const MAX_NAME_BYTES: usize = 512;
-/// The year 9999.
+/// The latest time that is accepted, which is the end of the year 9999.
 const MAX_TIME_MS: i64 = 253_402_300_799_999;
-/// The earliest time that is accepted. A lower one is in 1973 or earlier, so its sender must have meant seconds.
+/// The earliest time that is accepted. An earlier time would be in 1973 or before, so its sender must have meant
+/// seconds instead of milliseconds.
 const MIN_TIME_MS: i64 = 100_000_000_000;
 
 /// The value of a row: the id of the request that added the annotation, and the annotation.
@@ -40,8 +41,8 @@ pub(crate) fn find(
     Ok(found)
 }
 
-/// Returns the id of the annotation, and the rows to commit. A retried request has the same `request_id`, and changes
-/// nothing more.
+/// Returns the id of the annotation, and the rows to commit. The change is idempotent: a retry has the same
+/// `request_id`, and changes nothing more.
 pub(crate) fn change(
     (tenant, request_id): (&str, u64),
     change: &AnnotationChange,
@@ -74,7 +75,8 @@ fn add(
         None => 0,
     };
     let is_first = rows::find(stored, &marker(tenant)).is_none();
-    // The comparison is `>`, because the prefix covers the id counter besides the marker of each tenant.
+    // The comparison is `>` and not `>=`, because the rows with this prefix are one marker per tenant plus the id
+    // counter.
     if is_first && rows::below(stored, ANNOTATION_IDS).len() > limits.tenants {
         return Err(limits.too_many_tenants("annotations"));
     }
@@ -96,8 +98,8 @@ fn marker(tenant: &str) -> Vec<u8> {
     [ANNOTATION_IDS, tenant.as_bytes()].concat()
 }
 
-/// Returns the rows that delete an annotation. The tenant's last annotation takes the tenant's marker with it, so that
-/// the tenant no longer counts against `Limits::tenants`.
+/// Returns the rows that delete an annotation. Deleting a tenant's last annotation also deletes the tenant's marker
+/// row, so that the tenant no longer counts against `Limits::tenants`.
 fn delete(tenant: &str, id: u64, stored: &Rows) -> Vec<Row> {
     let key = rows::annotation_key(tenant, id);
     let is_last = rows::below(stored, &rows::tenant_annotations(tenant))
@@ -148,7 +150,8 @@ fn put(tenant: &str, value: Value, stored: &Rows, limits: Limits, now_ms: i64) -
     let value = rows::encode(&(added_by, annotation));
     let others = rows::below(stored, &rows::tenant_annotations(tenant));
     let held_bytes: usize = others.iter().map(|(key, value)| row_bytes(key, value)).sum();
-    // Annotations are added automatically, so they leave half of the tenant's room to its dashboards.
+    // Annotations may use only half of the available memory. They are added automatically, and must not crowd out the
+    // tenant's dashboards.
     let max_memory_bytes = held_bytes.max(limits.room_bytes.saturating_add(held_bytes) / 2);
     let mut memory_bytes = row_bytes(&key, &value);
     let mut count = 1;

@@ -37,7 +37,7 @@ const IMMUTABLE: [&str; 8] = [
     "subject to bucket's retention policy",
     "objectunderactivehold",
     "blobimmutabledueto",
-    // For a batch of deletions, the client keeps only the reason phrases.
+    // For a batch of deletions, the client library drops the error codes, so the reason phrases are listed too.
     "blob is immutable",
     "objectlockedbybucketpolicy",
     "protected by object lock",
@@ -102,7 +102,8 @@ impl Backend {
         })
     }
 
-    /// Paces the writes of large objects if they go to the file system of `data_dir`. Elsewhere that would only slow them.
+    /// Enables the pacing of large writes if the store is on the file system of `data_dir`. On any other file system,
+    /// pacing would only slow the writes down.
     pub(crate) async fn pace_beside(&mut self, data_dir: &std::path::Path) {
         let Some(directory) = &self.directory else { return };
         let paths = [directory.clone(), data_dir.to_owned()];
@@ -141,7 +142,7 @@ impl Backend {
     fn explain(&self, (action, path): (&'static str, &str), error: &Error) -> StoreError {
         let location = self.location(path);
         let text = match error {
-            // The text of the outer error only names the library's type.
+            // Use the text of the inner error, because that of the outer error only names the library's type.
             Error::Generic { source, .. } => source.to_string(),
             error => error.to_string(),
         };
@@ -241,7 +242,8 @@ impl Backend {
             }
         };
         match self.request(("write", path), put).await {
-            // The object exists. The bucket has checked its retention policy before the write's condition.
+            // This error means that the object exists. The bucket checks its retention policy before it checks the
+            // write's condition.
             Err(StoreError::Immutable { .. }) => Ok(false),
             written => written?.ok_or_else(|| StoreError::Unconditional(self.url().into())),
         }
@@ -258,8 +260,8 @@ impl Backend {
             let mut paths = file.ancestors().take(2);
             paths.try_for_each(|path| std::os::unix::fs::chown(path, Some(owner.uid()), Some(owner.gid())))
         };
-        // Errors are ignored, because only root may change the owner. Files that other users write keep the access that
-        // their groups and the directory's mode give them.
+        // Errors are ignored, because only root may change the owner. If another user writes a file, access to it
+        // depends on that user's groups and on the directory's mode.
         let _ = tokio::time::timeout(TIMEOUT, spawn_blocking(change)).await;
     }
 

@@ -46,7 +46,7 @@ struct Settings<'a> {
     retry: RetryConfig,
 }
 
-/// How long a request is repeated.
+/// How persistently a failed request is retried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Retries {
     /// The pauses add up to 10 s at least, and to about 25 s on average.
@@ -59,7 +59,7 @@ impl Retries {
     fn config(self) -> RetryConfig {
         let (max_retries, init_backoff, max_backoff) = match self {
             Retries::Many if mutant!("store_retries_end_early") => (1, 1_000, 5_000),
-            // GCS and R2 allow one write a second to a name.
+            // Wait at least a second, because GCS and R2 allow only one write per second to the same object.
             Retries::Many => (10, 1_000, 5_000),
             Retries::Few => (4, 50, 500),
         };
@@ -84,7 +84,7 @@ pub(crate) fn connect(
 ) -> Result<Arc<dyn ObjectStore>, StoreError> {
     let endpoint = &config.endpoint;
     let is_url = endpoint.starts_with("https://") || endpoint.starts_with("http://");
-    // Messages repeat the URLs of requests, so those must hold no password.
+    // Refuse a password in the endpoint, because error messages quote the URLs of requests.
     if !(endpoint.is_empty() || is_url) || endpoint.contains('@') {
         let what =
             "the endpoint of the store must begin with https:// or http://, and have no user or password";
@@ -148,7 +148,8 @@ impl Settings<'_> {
         (self.environment)(name).filter(|value| !value.is_empty())
     }
 
-    /// The values of `names`, from the file if there is one, and else from the environment.
+    /// Returns the values of `names`. They come from the credentials file if there is one, and otherwise from the
+    /// environment.
     fn credentials(&self, names: &[&'static str]) -> Result<BTreeMap<&'static str, String>, StoreError> {
         let Some(file) = &self.config.credentials_file else {
             return Ok(names
@@ -160,7 +161,7 @@ impl Settings<'_> {
         let text = quorate_config::read_file(file).map_err(|error| wrong(format!("{error:#}")))?;
         let mut found = BTreeMap::new();
         for (number, line) in (1..).zip(text.lines().map(str::trim)) {
-            // The credentials file of AWS begins with the name of its profile.
+            // Skip section headers too, because AWS's credentials file begins with the name of a profile in brackets.
             if line.is_empty() || line.starts_with(['#', ';', '[']) {
                 continue;
             }
@@ -237,7 +238,7 @@ impl Settings<'_> {
         if !self.config.endpoint.is_empty() {
             client = client.with_base_url(self.config.endpoint.trim_end_matches('/'));
         }
-        // The library doesn't retry a deletion that was throttled inside a batch.
+        // Delete objects one by one, because the library doesn't retry a deletion that was throttled inside a batch.
         let client = client.with_disable_bulk_delete(true);
         let client = client.with_bucket_name(self.bucket).with_retry(self.retry);
         built(client.with_http_connector(self.connector).build())

@@ -1,7 +1,7 @@
-//! What changes about backups after they were made: holds, labels, and since when they are thinned.
+//! The catalog, which holds the mutable state of backups: their holds, their labels, and when they were thinned.
 //!
-//! Manifests never change, so that immutable buckets and earlier releases can use them. The catalog's fields are stored by
-//! position.
+//! Manifests never change, so that immutable buckets and earlier releases can use them. The catalog's fields are stored
+//! by position.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::store::{BackupStore, CONCURRENT_REQUESTS};
 use crate::versions::MAX_ATTEMPTS;
 
 pub(crate) const CATALOG: &str = "catalog";
-/// The label of the backups whose holds are unknown.
+/// The label for backups that are held because the catalog was damaged, so that their real holds are unknown.
 const DAMAGE_LABEL: &str = "held because the store's catalog was damaged";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,8 +31,8 @@ pub(crate) struct Catalog {
 pub(crate) struct Marks {
     pub(crate) hold: Hold,
     pub(crate) label: String,
-    /// Whether the next backup doesn't continue this one, as after a restore, so that this one is the last of a former
-    /// history. This is stored because the later backups that show it may be removed.
+    /// Whether this backup is the last of a former history, because the next backup doesn't continue it, as after a
+    /// restore. The flag is stored because the later backups, from which it is derived, may be removed.
     pub(crate) ends_history: bool,
     /// The catalog's `elapsed_ms` at the time when the backup was thinned.
     pub(crate) thinned_at_ms: Option<u64>,
@@ -57,7 +57,7 @@ impl Contents {
         self.catalog.marks.entry(id).or_default()
     }
 
-    /// The elapsed time for which a backup has been thinned.
+    /// Returns the time that has elapsed since a backup was thinned.
     pub(crate) fn thinned_for_ms(&self, id: BackupId) -> Option<u64> {
         Some(
             self.catalog
@@ -78,8 +78,8 @@ impl Contents {
         let candidate = |manifest: &Manifest| {
             let marks = self.marks(manifest.id);
             let candidate = Candidate {
-                // Names ascend even after a clock was ahead, so a name can be later than the time at which its backup
-                // finished.
+                // Take the earlier of the two times. Ids keep ascending after a clock was ahead, so an id can be later
+                // than the time at which its backup finished.
                 time_ms: manifest.id.0.min(manifest.finished_ms),
                 history,
                 is_scheduled: manifest.reason == Reason::Schedule,
@@ -121,7 +121,8 @@ impl BackupStore {
     /// Reads the catalog, and the manifests that `contents` lacks. Returns the catalog's version number and the stored
     /// catalog, which is `None` if it is damaged.
     async fn refresh(&self, contents: &mut Contents) -> Result<(u64, Option<Catalog>), StoreError> {
-        // The catalog comes first, so every backup that it knows is listed unless it is gone.
+        // Read the catalog before listing the backups. The listing then has every backup that the catalog knows, unless
+        // that backup was deleted.
         let version = self.read_version::<Catalog>(CATALOG).await?;
         let mut ids = self.backups().await?;
         let manifests = &mut contents.manifests;
@@ -131,7 +132,7 @@ impl BackupStore {
         manifests.extend(reads.buffered(CONCURRENT_REQUESTS).collect::<Vec<_>>().await);
         manifests.retain(|_, manifest| !matches!(manifest, Err(StoreError::Missing(_))));
         let stored = version.value.ok();
-        // If the catalog is damaged, all backups count as held, because any of them may have been.
+        // If the catalog is damaged, all backups count as held, because any of them may have had a hold.
         let held = Marks {
             hold: Hold::Held,
             label: DAMAGE_LABEL.into(),

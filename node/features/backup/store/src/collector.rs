@@ -1,4 +1,4 @@
-//! Deletes the objects that no backup names.
+//! The garbage collector of a store, which deletes the objects that no backup names.
 
 use std::collections::BTreeSet;
 
@@ -47,14 +47,16 @@ pub struct Collected {
 }
 
 impl BackupStore {
-    /// The next pass, if the grace period has elapsed since the last one, as [`thin_out`](Self::thin_out) counts it.
+    /// Returns the next pass if the grace period has elapsed since the last pass. The elapsed time is that which
+    /// [`thin_out`](Self::thin_out) has counted.
     pub async fn due_pass(&self) -> Result<Option<Pass>, StoreError> {
         let elapsed_ms = self.catalog().await?.elapsed_ms;
         let version = self.read_version::<Unused>(UNUSED).await?;
         let unwritten = self.unwritten.as_ref();
         let has_run =
             version.number > 0 || unwritten.is_some_and(|unwritten| unwritten.refusal(UNUSED).is_some());
-        // After damage to the catalog, its `elapsed_ms` starts again from zero.
+        // Ignore a last pass that seems to be in the future. After damage to the catalog, its `elapsed_ms` starts again
+        // from zero.
         let last = version.value.ok();
         let last = last.filter(|last| has_run && last.marked_ms <= elapsed_ms);
         let is_early = last
@@ -139,7 +141,7 @@ impl BackupStore {
                 unnamed.remove(&object.path());
             }
         }
-        // Files that no writer of backups has put there are left alone.
+        // Leave foreign files alone, which are those whose paths no backup would use.
         let written = unnamed
             .iter()
             .filter_map(|(path, bytes)| Some((object_at(path)?, *bytes)));

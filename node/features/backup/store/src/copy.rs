@@ -40,7 +40,7 @@ pub struct Copied {
     pub unreadable: Vec<(ObjectRef, StoreError)>,
 }
 
-/// What was deleted in a copy because its source no longer has it.
+/// The backups and objects that were deleted from a copy because its source no longer has them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Followed {
     /// The backups that are gone from the copy.
@@ -93,8 +93,8 @@ impl BackupStore {
             KeyChange::Complete
         };
         target.mend_headers(change).await?;
-        // The manifests are read first, because the cluster may remove a backup during the copy. Its objects stay for a
-        // day.
+        // Read the manifests first, because the cluster may remove a backup during the copy. The objects of a removed
+        // backup stay for another day, so they can still be copied.
         let mut manifests = BTreeMap::new();
         for id in backups {
             match self.get_intact(&id.path()).await {
@@ -156,7 +156,7 @@ impl BackupStore {
         Ok(copied)
     }
 
-    /// Fails unless `copy` may [follow](Self::pass_deletions_on) the deletions of this store.
+    /// Fails unless this store may [pass its deletions on](Self::pass_deletions_on) to `copy`.
     pub async fn check_follower(&self, copy: &BackupStore) -> Result<(), StoreError> {
         if copy.has_owner().await? {
             return Err(StoreError::Owned(copy.url().into()));
@@ -212,7 +212,7 @@ impl BackupStore {
                 copy.ends_history |= original.ends_history;
                 copy.is_deleted = false;
                 copy.thinned_at_ms = None;
-                // A hold in the copy is released only there.
+                // Keep a hold that the copy has. It can be released only in the copy itself.
                 if copy.hold != Hold::Held {
                     copy.hold = original.hold;
                 }

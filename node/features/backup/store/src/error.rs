@@ -1,6 +1,6 @@
 //! Why the store can't be used.
 
-/// How buckets and file systems say that they have no space left.
+/// The phrases by which buckets and file systems report that they have no space left.
 const FULL: &[&str] = &[
     "507 Insufficient Storage",
     "QuotaExceeded",
@@ -8,8 +8,8 @@ const FULL: &[&str] = &[
     "Disk quota exceeded",
 ];
 
-/// The advice for each set of words in a store's error. The words are error codes of S3, GCS and Azure, and texts of
-/// the operating system.
+/// Advice for the user, each with the phrases in a store's error to which it applies. The phrases are error codes of
+/// S3, GCS and Azure, and messages of the operating system.
 const ADVICE: [(&[&str], &str); 6] = [
     (&["RequestTimeTooSkewed"], "correct the clock of this machine"),
     (
@@ -52,7 +52,7 @@ fn advice_for(detail: &str) -> &'static str {
 /// An error of the store. Its text says what to do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
-    /// A setting is wrong, or a file that it names.
+    /// A setting is wrong, or a file that a setting names is wrong.
     #[error("{0}")]
     Config(String),
     /// The directory or the bucket has refused a request, or hasn't responded.
@@ -90,7 +90,7 @@ pub enum StoreError {
         /// The object.
         location: String,
     },
-    /// Other writers were faster each time.
+    /// Every attempt to change a value has conflicted with another writer.
     #[error("{0} is being changed by others all the time; try again")]
     Contended(String),
     /// The backup with this name can't be deleted, because it is held.
@@ -107,16 +107,16 @@ pub enum StoreError {
     Damaged {
         /// The object.
         location: String,
-        /// What doesn't fit.
+        /// The check that the object has failed.
         why: &'static str,
     },
-    /// A newer version has written the data.
+    /// A newer version of Quorate has written the data.
     #[error("{0} was written by a newer version of Quorate; use that version")]
     Newer(String),
     /// The location has no store.
     #[error("{0} holds no backups; check the path, and that it is mounted")]
     Empty(String),
-    /// The location has objects, but not the key to them.
+    /// The location has backups, but the headers with their key are missing or damaged.
     #[error(
         "{0} has backups, but its objects `store` and `store.copy` are missing or damaged, without which nothing there can be read. \
          If a running cluster has its archive there, run `quorate backup create`, which writes them again if store.key_file has the store's key. \
@@ -142,7 +142,7 @@ pub enum StoreError {
          use an empty store"
     )]
     NotEncrypted(String),
-    /// The store overwrites an object in spite of the condition, or refuses the condition.
+    /// The store doesn't support conditional writes: it ignores the condition or refuses it.
     #[error(
         "{0} ignores conditional writes (If-None-Match) or refuses them. They keep two clusters from damaging each other's \
          backups, so use another server or a directory"
@@ -159,10 +159,10 @@ pub enum StoreError {
         /// The cluster's id and origin.
         owner: String,
     },
-    /// The store isn't a copy of the one that is expected.
+    /// The store isn't a copy of the expected store.
     #[error("{0} holds the backups of another store; use an empty place")]
     OtherStore(String),
-    /// A cluster decides what is deleted in the store.
+    /// The store belongs to a cluster, and only that cluster may delete objects in it.
     #[error("{0} belongs to a cluster, which alone may delete objects there; leave out --delete")]
     Owned(String),
     /// The copy has a later backup than its source.
@@ -178,7 +178,7 @@ pub enum StoreError {
         /// The store that is copied.
         original: String,
     },
-    /// No backup is the one that was asked for.
+    /// No backup matches the request.
     #[error("{store} has no {wanted}; `quorate backup list` shows its backups")]
     NoBackup {
         /// The store.
@@ -210,7 +210,8 @@ impl StoreError {
         matches!(self, StoreError::Missing(_) | StoreError::Damaged { .. })
     }
 
-    /// Whether an object is damaged, or the store refuses to read it, as a failing disk does. Others may still be readable.
+    /// Whether an object is damaged, or the store refuses to read it, as a failing disk does. Other objects may still
+    /// be readable.
     pub fn is_unreadable(&self) -> bool {
         self.is_damage() || matches!(self, StoreError::Request { action: "read", .. })
     }

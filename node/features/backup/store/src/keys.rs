@@ -1,4 +1,4 @@
-//! The random key of a store, and the object that holds it wrapped by the operator's key.
+//! The random key of a store, and the header object that holds this key, wrapped with the operator's key.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ const MIN_SECRET_BYTES: usize = 32;
 pub(crate) type Salt = [u8; 32];
 pub(crate) type Name = [u8; 16];
 
-/// AES-256-GCM under a key that seals one object.
+/// AES-256-GCM with a key that is used for only one object.
 pub(crate) struct Cipher(LessSafeKey);
 
 impl Cipher {
@@ -72,7 +72,7 @@ pub(crate) struct Keys {
     objects: hmac::Key,
 }
 
-/// Why the header of a store gives no keys.
+/// The reason why no keys can be read from the header of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum HeaderError {
     Damaged,

@@ -1,7 +1,7 @@
-//! The states of a backup, and what changes them: thinning, holds and deletions.
+//! The states of a backup, and the operations that change them: thinning, holds and deletions.
 //!
-//! A *history* is a run of backups in which each continues the one before it. A restore, a recovery or another cluster
-//! begins a new one, and the earlier ones are then *former histories*.
+//! A *history* is a sequence of backups in which each backup continues the previous one. A restore, a recovery or
+//! another cluster begins a new history, and the earlier histories are then *former histories*.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub enum State {
     Held,
     /// The backup is held because it is the last one of a former history.
     EndOfHistory,
-    /// The backup is thinned. It can still be read by its name, and a hold brings it back.
+    /// The backup is thinned. It can still be read by its name, and putting a hold on it undoes the thinning.
     Thinned {
         /// The time that must still elapse before the backup is removed, as of the last thinning.
         left_ms: u64,
@@ -64,7 +64,7 @@ pub struct Listed {
 pub struct Thinned {
     /// The backups that were removed for good.
     pub removed: Vec<BackupId>,
-    /// The last backups of former histories that haven't been released.
+    /// The backups that each end a former history, except those whose hold was released.
     pub ends_of_histories: Vec<BackupId>,
 }
 
@@ -110,13 +110,13 @@ impl BackupStore {
         Ok(ids.filter_map(|id| contents.listed(*id)).collect())
     }
 
-    /// The last backups of former histories that haven't been released.
+    /// Returns the backups that each end a former history, except those whose hold was released.
     pub async fn ends_of_histories(&self) -> Result<Vec<BackupId>, StoreError> {
         Ok(self.contents().await?.in_state(State::EndOfHistory))
     }
 
-    /// The manifest of the chosen backup. If it is damaged, no older one is taken in its place. A thinned backup is found only
-    /// by its name, because it may be removed soon.
+    /// Returns the manifest of the chosen backup. If it is damaged, this doesn't fall back to an older backup. A
+    /// thinned backup is found only by its name, because it may be removed soon.
     pub async fn find(&self, choice: Choice) -> Result<Manifest, StoreError> {
         let mut ids = self.backups().await?;
         if let Choice::Before(until_ms) = choice {
@@ -137,8 +137,8 @@ impl BackupStore {
                 Choice::Before(until_ms) => until_ms,
                 Choice::Newest | Choice::Named(_) => i64::MAX,
             };
-            // If a clock was ahead, a backup's name can be later than the backup itself. So the name is compared only
-            // if the manifest is damaged.
+            // If a clock was ahead, the time in a backup's name can be later than the time at which it was made. So the
+            // name is compared only if the manifest is damaged.
             match self.manifest(id).await {
                 Ok(manifest) if manifest.finished_ms > until_ms => {}
                 Err(error) if error.is_damage() && id.0 > until_ms => {}
@@ -155,7 +155,7 @@ impl BackupStore {
         }
     }
 
-    /// The backup, unless it is gone or about to go.
+    /// Returns the backup, or an error if it doesn't exist or is marked as deleted.
     fn existing(&self, contents: &Contents, id: BackupId) -> Result<Listed, StoreError> {
         let found = contents
             .listed(id)
@@ -163,15 +163,16 @@ impl BackupStore {
         found.ok_or_else(|| self.lacks(Choice::Named(id)))
     }
 
-    /// Holds or releases all of these backups, or none. A hold brings a thinned backup back. Returns their former states.
+    /// Holds or releases all of these backups atomically. A hold on a thinned backup undoes the thinning. Returns the
+    /// previous states of the backups.
     pub async fn set_hold(&self, ids: &[BackupId], hold: Hold) -> Result<Vec<State>, StoreError> {
         let mut former = None;
         self.change_catalog(|contents| {
             let states = ids.iter().map(|id| Ok(self.existing(contents, *id)?.state));
             former.get_or_insert(states.collect::<Result<Vec<State>, StoreError>>()?);
             for &id in ids {
-                // Only a held backup is released. A release in advance would keep the newest backup from being held
-                // when its history ends.
+                // Release a backup only if it is held. Otherwise a release of the newest backup would prevent its
+                // automatic hold when its history ends later.
                 if hold == Hold::Held || contents.state(id).is_held() {
                     let marks = contents.marks_mut(id);
                     marks.thinned_at_ms = None;
@@ -187,7 +188,7 @@ impl BackupStore {
         Ok(former.unwrap_or_default())
     }
 
-    /// Replaces the label of a backup. An empty one removes it.
+    /// Replaces the label of a backup. An empty `label` removes the label.
     pub async fn set_label(&self, id: BackupId, label: &str) -> Result<(), StoreError> {
         if label.chars().count() > MAX_LABEL_CHARS || label.contains(char::is_control) {
             let what = format!("a label must be one line of at most {MAX_LABEL_CHARS} characters");
@@ -220,9 +221,9 @@ impl BackupStore {
         ids.iter().map(|id| self.deletable(&contents, *id)).collect()
     }
 
-    /// Deletes all of these backups for good, or none. Returns those that an immutable store keeps for now. The
-    /// [collector](Self::collect) deletes their objects later. If the store is both full and immutable, the call fails
-    /// after the mutable backups are deleted.
+    /// Permanently deletes either all of these backups or none. Returns the backups that an immutable store keeps for
+    /// now. The [collector](Self::collect) deletes their objects later. If the store is both full and immutable, the
+    /// call fails after the mutable backups are deleted.
     pub async fn delete(&self, ids: &[BackupId]) -> Result<Vec<BackupId>, StoreError> {
         let unwritten = Unwritten::default();
         let mut is_repeated = false;
@@ -243,8 +244,8 @@ impl BackupStore {
         let removed = self.remove_manifests(ids).await?;
         let immutable: Vec<BackupId> = ids.iter().copied().filter(|id| !removed.contains(id)).collect();
         match unwritten.refusal(CATALOG) {
-            // The full store has refused the catalog. Without a mark there, nobody would delete an immutable backup
-            // once it becomes mutable.
+            // Fail, because the store was too full to accept the catalog. Without their marks in the catalog, nobody
+            // would delete the immutable backups once they become mutable.
             Some(refusal) if !immutable.is_empty() => Err(refusal),
             _ => Ok(immutable),
         }
@@ -261,7 +262,8 @@ impl BackupStore {
         Ok(removed)
     }
 
-    /// What [`thin_out`](Self::thin_out) would decide now. It writes nothing. Backups that can't be read have no verdict.
+    /// Returns the verdicts that [`thin_out`](Self::thin_out) would reach now, without writing anything. Backups that
+    /// can't be read have no verdict.
     pub async fn preview(
         &self,
         config: &BackupConfig,
@@ -282,7 +284,7 @@ impl BackupStore {
     }
 
     /// Thins the backups that aren't kept, and removes those whose grace period is over. Only the owner may call this.
-    /// `elapsed` is the monotonic time that has passed and that no earlier call has counted.
+    /// `elapsed` is the monotonic time that has passed since the time that earlier calls have counted.
     pub async fn thin_out(
         &self,
         config: &BackupConfig,

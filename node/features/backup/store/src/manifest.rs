@@ -48,12 +48,12 @@ pub enum Choice {
     Newest,
     /// The backup with this name.
     Named(BackupId),
-    /// The last backup that was finished at this time, in Unix milliseconds. It contains nothing that happened later.
+    /// The last backup that had finished by this time, in Unix milliseconds. It contains nothing that happened later.
     Before(i64),
 }
 
 impl Choice {
-    /// The text that is parsed as this choice.
+    /// Returns the command-line argument that selects this choice.
     pub fn as_argument(self) -> String {
         match self {
             Choice::Newest => String::new(),
@@ -98,7 +98,7 @@ pub enum Reason {
     Schedule,
     /// An operator asked for it.
     Request,
-    /// The change that is described here was about to delete samples.
+    /// The backup was made before a change that deletes samples. The string describes the change.
     Before(String),
 }
 
@@ -132,7 +132,7 @@ pub(crate) fn path_of(group: u32, name: Name) -> String {
     format!("{}/{:032x}", folder_of(group), u128::from_be_bytes(name))
 }
 
-/// The group and the name of the object at `path`; `None` if no writer would have chosen that path.
+/// Returns the group and the name of the object at `path`, or `None` if that is not a valid path for an object.
 pub(crate) fn object_at(path: &str) -> Option<(u32, Name)> {
     let mut parts = path.split('/').skip(1);
     let group = parts.next()?.parse().ok()?;
@@ -150,7 +150,7 @@ impl ObjectRef {
 /// Rows that belong together, such as those of one block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SectionEntry {
-    /// What the section is, in the terms of its group.
+    /// Identifies the section. Its meaning depends on the kind of the group.
     pub prefix: Vec<u8>,
     /// The meaning depends on the section.
     /// - For rows that never change, a later section with the same prefix and source has the same objects.
@@ -161,8 +161,8 @@ pub struct SectionEntry {
     pub objects: Vec<ObjectRef>,
 }
 
-/// The first byte of the prefix of a section that is an archived item. The prefixes of shards' sections begin with 1 or
-/// 2.
+/// The first byte of `SectionEntry::prefix` for an archived item. The prefixes of a shard's other sections begin with 1
+/// or 2.
 const ARCHIVED: u8 = 0xac;
 
 impl SectionEntry {
@@ -197,7 +197,7 @@ pub(crate) fn directory_object(item: &ItemRef) -> ObjectRef {
 /// The state of one group in a backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupIndex {
-    /// What the group needs before its rows, such as the meta row of a shard.
+    /// The data that the group needs before it can install its rows, such as the meta row of a shard.
     pub head: Vec<u8>,
     /// The group's rows, in sections.
     pub sections: Vec<SectionEntry>,
@@ -226,7 +226,7 @@ pub struct Samples {
     pub oldest_ms: Option<i64>,
 }
 
-/// What a manifest says of one group.
+/// The entry of one group in a manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupEntry {
     /// The id of the group.
@@ -269,12 +269,12 @@ impl Manifest {
         self.groups.iter().find(|entry| entry.group == group)
     }
 
-    /// Whether this backup belongs to the history of `earlier`, and so has everything that the cluster hasn't deleted
-    /// since.
+    /// Whether this backup belongs to the history of `earlier`, and so has all of its data that the cluster hasn't
+    /// deleted since.
     ///
-    /// A restore, a recovery and a new cluster each have a new origin. That doesn't cover old clusters without an
-    /// origin, or disks that were rolled back to a snapshot. These are detected by the log index of the first group,
-    /// which grows with every backup.
+    /// A restore, a recovery and a new cluster are each detected by their new origin. Old clusters have no origin, and
+    /// disks that were rolled back to a snapshot keep theirs. These cases are detected by the log index of the first
+    /// group, which otherwise grows with every backup.
     pub(crate) fn continues(&self, earlier: &Manifest) -> bool {
         let position = |manifest: &Manifest| manifest.groups.first().map(|entry| entry.log_index);
         self.cluster == earlier.cluster && position(self) >= position(earlier)

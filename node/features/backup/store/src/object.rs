@@ -28,7 +28,7 @@ const FOOTER: u64 = u64::MAX;
 /// The compression level. Samples are packed already, so higher levels gain little.
 const ZSTD_LEVEL: i32 = 1;
 
-/// What the footer says of a frame.
+/// The description of a frame in the object's footer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Frame {
     pub(crate) sealed_bytes: usize,
@@ -60,7 +60,7 @@ fn rows_in(mut rest: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
     })
 }
 
-/// Decrypts and decompresses the frame with this path and number. Its rows have to fill `room`.
+/// Decrypts and decompresses the frame with this path and number into `room`. The rows must fill `room` exactly.
 pub(crate) fn open_frame(
     cipher: &Cipher,
     location: (&str, u64),
@@ -118,7 +118,7 @@ impl Rows {
         keys.name(&self.bytes)
     }
 
-    /// The object for these rows. It can be opened only under this `path`.
+    /// Encodes these rows as an object. The object can be opened only under this `path`.
     pub(crate) fn seal(&self, keys: &Keys, path: &str, salt: Salt) -> Result<Vec<u8>, StoreError> {
         let too_large = || StoreError::TooLarge {
             location: path.into(),

@@ -19,14 +19,14 @@ impl BackupStore {
         let claim = self.seal(OWNER, &rows_of(&own))?;
         let named = match self.read_value::<String>(OWNER).await {
             Err(StoreError::Missing(_)) => {
-                // The directory may have been unmounted since it was opened.
+                // Check that the store still exists, because its directory may have been unmounted since it was opened.
                 if self.backend.find(HEADERS[0]).await?.is_none() && self.backups().await?.is_empty() {
                     return Err(StoreError::Empty(self.url().into()));
                 }
                 self.backend.create(OWNER, claim.clone()).await?;
                 self.read_value(OWNER).await?
             }
-            // The object that names the owner is damaged. The newest manifest names the owner too.
+            // The object that names the owner is damaged, so take the owner from the newest manifest.
             Err(StoreError::Damaged { .. }) => match self.find(Choice::Newest).await {
                 Ok(newest) if newest.cluster != own => newest.cluster,
                 Ok(_) | Err(StoreError::NoBackup { .. }) => return self.backend.put(OWNER, claim).await,

@@ -1,5 +1,5 @@
-//! Writes an object to a directory on the node's own disk. `object_store` would sync all of it at once, while the syncs
-//! of the journal wait.
+//! Writes an object to a directory on the node's own disk at a limited pace. `object_store` would sync the whole object
+//! at once, and the syncs of the journal would have to wait for that.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -12,7 +12,8 @@ use quorate_lanes::PacedFile;
 pub(crate) fn create(directory: &Path, path: &str, bytes: &[u8]) -> io::Result<bool> {
     let object = directory.join(path);
     fs::create_dir_all(object.parent().unwrap_or(directory))?;
-    // `object_store` names its unfinished files like this, so no reader takes it for an object.
+    // Name the temporary file as `object_store` names its unfinished files, so that no reader mistakes it for an
+    // object.
     let staged = directory.join(format!("{path}#{}", rand::random::<u64>()));
     let mut file = PacedFile::new(File::create_new(&staged)?);
     let written = file.write_all(bytes).and_then(|()| file.sync_all());
@@ -24,7 +25,7 @@ pub(crate) fn create(directory: &Path, path: &str, bytes: &[u8]) -> io::Result<b
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(false),
         linked => linked?,
     }
-    // Any of the folders may be new.
+    // Sync all folders of the path, because any of them may be new.
     for folder in Path::new(path).ancestors().skip(1) {
         File::open(directory.join(folder))?.sync_all()?;
     }

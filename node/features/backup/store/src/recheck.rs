@@ -1,10 +1,11 @@
-//! Which of the objects that a backup reuses are read back first. Otherwise one damaged object would spoil all later backups.
+//! Selects the objects that a backup reads back before it reuses them. Without this *recheck*, one damaged object would
+//! spoil all later backups.
 
 use serde::{Deserialize, Serialize};
 
 use crate::keys::Name;
 
-/// Each object is due once in this time, at a moment that follows from its name.
+/// Each object is due for a recheck once per period, at an offset that is derived from its name.
 const PERIOD_MS: i64 = 30 * 86_400_000;
 
 /// Selects the objects that are due for a recheck within a time range.

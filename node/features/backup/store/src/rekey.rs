@@ -15,16 +15,16 @@ use crate::store::BackupStore;
 pub enum KeyChange {
     /// The key isn't changed: the keys that opened the store before still do.
     None,
-    /// A key that has opened the store so far still opens it. The first key opens it too, unless both headers were
-    /// lost.
+    /// One of the keys that opened the store so far keeps working. The first key of the key file opens the store too,
+    /// unless both headers were lost.
     Partial,
     /// Only the first key opens the store.
     Complete,
 }
 
 impl BackupStore {
-    /// Returns the store's key, wrapped as it is in the store. With it, [`BackupStore::open_by_header`] opens a store
-    /// whose headers are lost.
+    /// Returns a header, which is the store's key in its wrapped form. With this copy, [`BackupStore::open_by_header`]
+    /// can open a store whose own headers are lost.
     pub fn header(&self) -> &[u8] {
         &self.header
     }
@@ -67,7 +67,7 @@ impl BackupStore {
         Ok(())
     }
 
-    /// Returns the index of the header that a partial key change keeps for those who lack the new key.
+    /// Returns the index of the header that a partial key change leaves unchanged, for readers that lack the new key.
     fn header_to_keep(&self) -> Option<usize> {
         let last = |state| self.headers.iter().rposition(|found| *found == state);
         last(HeaderState::FormerKey).or(last(HeaderState::OtherKey))

@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
-/// The grace period, in elapsed time. A thinned backup stays in the store for this long. An object that no backup names
-/// any more then stays for this long again.
+/// The grace period, in elapsed time. A thinned backup stays in the store for one grace period. After that, the objects
+/// that no backup names any more stay for a second grace period.
 pub const GRACE_MS: u64 = DAY_MS.unsigned_abs();
-/// 1970 began on a Thursday, and weeks begin on Monday.
+/// The offset that aligns weeks to Mondays. 1970 began on a Thursday.
 const WEEK_OFFSET_MS: i64 = 3 * DAY_MS;
 /// How many recent unscheduled backups of a history are kept. The first such backup of each hour is kept in addition.
 const MAX_UNSCHEDULED: usize = 100;
-/// Clocks that differ by more than this can't both be right.
+/// The maximum skew between two clocks that are both considered correct.
 const MAX_SKEW_MS: i64 = 10 * 60_000;
 
 /// What an administrator has decided about a backup.
@@ -41,8 +41,7 @@ pub struct Candidate {
     pub is_scheduled: bool,
     /// What an administrator has decided.
     pub hold: Hold,
-    /// For how much elapsed time the verdict has been [`Verdict::Thin`] without interruption. It is 0 for a kept
-    /// backup.
+    /// The time that has elapsed since the verdict last changed to [`Verdict::Thin`]. It is 0 for a kept backup.
     pub thinned_for_ms: u64,
 }
 
@@ -70,7 +69,7 @@ pub enum Kept {
 /// What becomes of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// The backup stays. If it was thinned, it comes back.
+    /// The backup stays. If it was thinned, the thinning is undone.
     Keep(Kept),
     /// The backup is thinned, but can still be read and held.
     Thin,
@@ -78,10 +77,11 @@ pub enum Verdict {
     Remove,
 }
 
-/// The verdict on each backup. `backups` are all that the store has, thinned ones too, in the order in which they were made.
+/// Returns the verdict on each backup. `backups` are all backups in the store, including thinned ones, in the order in
+/// which they were made.
 ///
-/// `now_ms` is the wall clock, which may be wrong. A thinned backup is evaluated again each time, so what a wrong clock has
-/// thinned comes back if the clock is corrected within [`GRACE_MS`] (BAK-6).
+/// `now_ms` is the wall clock, which may be wrong. Every call evaluates the thinned backups again. So a backup that was
+/// thinned because of a wrong clock is kept again if the clock is corrected within [`GRACE_MS`] (BAK-6).
 pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Verdict> {
     let backups = numbered(backups);
     let mut kept = Reasons(vec![None; backups.len()]);
@@ -89,7 +89,7 @@ pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Ve
         match (backup.hold, backups.get(at + 1)) {
             (Hold::Held, _) if !mutant!("hold_ignored") => kept.add(at, Kept::Held),
             (_, None) => kept.add(at, Kept::Newest),
-            // The next backup begins another history, so no later backup is sure to have this one's data (BAK-5).
+            // The next backup begins another history, so later backups may lack this backup's data (BAK-5).
             (Hold::Unset, Some(next)) if next.history != backup.history => kept.add(at, Kept::EndOfHistory),
             _ => {}
         }
@@ -98,8 +98,8 @@ pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Ve
     for (at, why) in by_schedule(&dated, config) {
         kept.add(at, why);
     }
-    // The age of misdated backups is unknown, so they compete only with each other. Each is kept until correctly dated
-    // backups follow it on `keep_daily` different days.
+    // The age of misdated backups is unknown, so the schedule is applied to them separately. Each is kept until
+    // correctly dated backups from `keep_daily` different days follow it.
     for (at, _) in by_schedule(&misdated, config) {
         let later = dated.iter().filter(|(other, _)| *other > at);
         let days: BTreeSet<i64> = later.map(|(_, backup)| period_of(backup, DAY_MS)).collect();
@@ -115,7 +115,7 @@ pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Ve
     backups.iter().zip(kept.0).map(verdict).collect()
 }
 
-/// The first reason to keep each backup.
+/// For each backup, the first reason that was found to keep it.
 struct Reasons(Vec<Option<Kept>>);
 
 impl Reasons {
@@ -127,7 +127,8 @@ impl Reasons {
 /// A backup with its index in the list of all backups.
 type Ranked = (usize, Candidate);
 
-/// Gives each history a number of its own. A cluster that takes its store back begins a new one.
+/// Renumbers the histories, so that each has a unique number. This is needed because a cluster that takes its store
+/// back begins a new history with its old number.
 fn numbered(backups: &[Candidate]) -> Vec<Candidate> {
     let runs =
         backups.chunk_by(|one, next| one.history == next.history || mutant!("histories_thinned_as_one"));
@@ -204,7 +205,7 @@ mod tests {
     use super::*;
 
     const YEARS_MS: i64 = 3_000 * DAY_MS;
-    /// The end of a Sunday.
+    /// The number of hours from the start of 1970 to the end of a Sunday.
     const HOURS: i64 = (19 * 7 + 4) * 24;
 
     /// A store that is thinned after each backup, as a cluster does it.
@@ -322,7 +323,8 @@ mod tests {
                 let kept = wrong.hourly(hour..hour + 1).kept();
                 let mut lost = right.hourly(hour..hour + 1).kept();
                 lost.retain(|ms| !kept.contains(ms));
-                // When the real time reaches its date, a misdated backup looks like a genuine backup of that day.
+                // Skip the check once the real time reaches the date of a misdated backup, because it then looks like a
+                // genuine backup of that day.
                 if error_ms != 3 * DAY_MS || hour < start + 2 * 24 {
                     assert_eq!(lost, [0; 0], "the clock was off by {error_ms} ms; hour {hour}");
                 }

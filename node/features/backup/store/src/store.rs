@@ -19,13 +19,14 @@ use crate::manifest::{BackupId, GroupIndex, MANIFESTS, Manifest, ObjectRef, path
 use crate::object::Rows;
 use crate::unwritten::Unwritten;
 
-/// How many of the newest backups are tried. Keys that open none of them are assumed to belong to another store.
+/// The number of newest backups on which keys are tested. Keys that open none of these backups are assumed to belong to
+/// another store.
 const MANIFESTS_TRIED: usize = 8;
 /// The id of a store is the object name that its keys compute for these bytes.
 const STORE_ID: &[u8] = b"id";
 /// The key of the only row in an object that holds a value. The key is the format version of that value.
 const VALUE_V1: &[u8] = &[1];
-/// How many objects a reader has in memory besides the one that it works on.
+/// The number of objects that a reader fetches ahead of the object that it is processing.
 const READ_AHEAD: usize = 2;
 /// How many small objects are requested at a time.
 pub(crate) const CONCURRENT_REQUESTS: usize = 8;
@@ -113,7 +114,8 @@ impl StoreLocation {
                 found.push(opened.map(|(keys, line)| (keys, line, header)));
             }
         }
-        // One header may belong to another store with the same key file, as after two stores were synchronised.
+        // If the headers hold different keys, find out which is foreign. One header may come from another store with
+        // the same key file, for example if the two stores were synchronised.
         if let [Ok((first, ..)), Ok((second, ..))] = &found[..]
             && first.name(STORE_ID) != second.name(STORE_ID)
         {
@@ -216,7 +218,7 @@ pub(crate) fn damaged_header(backend: &Backend, path: &str) -> StoreError {
 /// An object that holds one value.
 pub(crate) fn rows_of(value: &impl Serialize) -> Rows {
     let mut rows = Rows::default();
-    // Numbers, texts and lists can always be encoded.
+    // Encoding can't fail, because the value has only numbers, strings and lists.
     rows.push(VALUE_V1, &postcard::to_vec(value).unwrap_or_default());
     rows
 }
@@ -320,7 +322,7 @@ impl BackupStore {
         self.read_value(&id.path()).await
     }
 
-    /// Reads all manifests, the oldest first. One that is deleted meanwhile is left out.
+    /// Reads all manifests, the oldest first. A manifest that is deleted meanwhile is left out.
     pub async fn manifests(&self) -> Result<Vec<(BackupId, Result<Manifest, StoreError>)>, StoreError> {
         let reads =
             stream::iter(self.backups().await?).map(|id| async move { (id, self.manifest(id).await) });
@@ -351,7 +353,7 @@ impl BackupStore {
         self.read_value(&object.path()).await
     }
 
-    /// The index of a group in the last backup; an empty one if that is damaged.
+    /// Returns the index of a group in the last backup, or an empty index if that index is damaged.
     pub(crate) async fn previous_index(&self, previous: Option<ObjectRef>) -> Result<GroupIndex, StoreError> {
         let Some(previous) = previous else {
             return Ok(GroupIndex::default());
@@ -399,7 +401,7 @@ impl BackupStore {
     pub(crate) async fn read_value<T: DeserializeOwned>(&self, path: &str) -> Result<T, StoreError> {
         let rows = self.read(path).await?;
         let row = rows.iter().next().filter(|(version, _)| *version == VALUE_V1);
-        // The object is authentic, so only another version can have written a different format.
+        // The object is authentic, so a value that can't be decoded was written by another version of Quorate.
         row.and_then(|(_, value)| postcard::from_bytes(value).ok())
             .ok_or_else(|| StoreError::Newer(self.backend.location(path)))
     }

@@ -1,5 +1,5 @@
-//! Keeps in memory the new versions of the catalog and of the list of unused objects that a full store has no space
-//! for. `versions.rs` explains versions.
+//! Keeps new versions of the catalog and of the list of unused objects in memory, if the store is too full to accept
+//! them. `versions.rs` explains versions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,14 +18,14 @@ pub struct Unwritten(Arc<Mutex<BTreeMap<String, RefusedVersion>>>);
 
 #[derive(Clone)]
 struct RefusedVersion {
-    /// The newest version in the store when this one was refused.
+    /// The number of the newest version in the store at the time when this version was refused.
     follows: u64,
     encoded: Vec<u8>,
     refusal: StoreError,
 }
 
 impl Unwritten {
-    /// Why the newest version of a value is not in the store, if it isn't.
+    /// Returns the error with which the store has refused the newest version of a value, if it has refused it.
     pub(crate) fn refusal(&self, folder: &str) -> Option<StoreError> {
         Some(self.0.lock().get(folder)?.refusal.clone())
     }
@@ -41,7 +41,8 @@ impl Unwritten {
         self.0.lock().insert(folder.to_owned(), version);
     }
 
-    /// The value that follows the version `stored`.
+    /// Returns the refused value that follows the version `stored`, if there is one. A refused value that follows a
+    /// different version is discarded.
     pub(crate) fn after<T: DeserializeOwned>(&self, folder: &str, stored: u64) -> Option<T> {
         let mut versions = self.0.lock();
         versions.retain(|other, version| other != folder || version.follows == stored);

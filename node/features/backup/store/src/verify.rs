@@ -31,13 +31,13 @@ pub struct Inventory {
     pub objects: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
     /// The problems that can be found without reading the objects that hold rows.
     pub problems: Vec<Problem>,
-    /// The objects that hold archived data. Each has the backups that name it only as archived data, and so can be
-    /// restored without it.
+    /// The objects that hold archived data. Each maps to the backups that name it only as archived data. Those backups
+    /// can be restored without the object.
     archived: BTreeMap<ObjectRef, BTreeSet<BackupId>>,
 }
 
 impl Inventory {
-    /// The problem of an object that these backups name.
+    /// Creates the `Problem` for an object that the backups `named_by` name.
     pub fn problem(&self, object: &ObjectRef, named_by: &BTreeSet<BackupId>, error: &StoreError) -> Problem {
         let archived_in = self.archived.get(object).cloned().unwrap_or_default();
         Problem {
@@ -123,8 +123,8 @@ impl BackupStore {
         self.read(&object.path()).await.map(drop)
     }
 
-    /// Checks the store's own records: its headers, owner, catalog and list of unused objects. The cluster writes
-    /// damaged ones again.
+    /// Checks the store's own records: its headers, owner, catalog and list of unused objects. The cluster rewrites the
+    /// records that are damaged.
     pub async fn check_bookkeeping(&self) -> Result<Vec<Problem>, StoreError> {
         let mut inventory = Inventory::default();
         for path in HEADERS {
@@ -138,7 +138,7 @@ impl BackupStore {
                     });
             inventory.sound(header, &BTreeSet::new())?;
         }
-        // A copy has no owner.
+        // A missing owner is no problem, because a copy has none.
         if let Some(object) = self.backend.find(OWNER).await? {
             inventory.sound(self.decode(OWNER, object).await, &BTreeSet::new())?;
         }

@@ -1,7 +1,7 @@
-//! A value that changes, in a store whose objects may be immutable.
+//! Stores a mutable value in a store whose objects may be immutable.
 //!
-//! Each version is a new object in the value's folder, and the highest number counts. A conditional write gives each number
-//! to one writer.
+//! Each version is a new object in the value's folder, and the version with the highest number is current. A
+//! conditional write ensures that only one writer gets each number.
 //!
 //! Thinning, deleting and collecting all change such a value before they free any space. To work in a full store, they
 //! may keep the new version in memory if the store has no room for it (FUL-1).
@@ -15,7 +15,7 @@ use crate::headers::HEADERS;
 use crate::store::{BackupStore, rows_of};
 use crate::unwritten::Unwritten;
 
-/// How often a reader or a writer begins again because another writer was faster.
+/// The maximum number of attempts of a reader or a writer that conflicts with other writers.
 pub(crate) const MAX_ATTEMPTS: usize = 20;
 
 /// The newest version of a value.
@@ -65,7 +65,7 @@ impl BackupStore {
                 return Ok(Version { number, value });
             }
             match self.read_value(&path_of(folder, number)).await {
-                // A newer version has replaced it.
+                // A newer version has replaced this version since the listing, so try again.
                 Err(StoreError::Missing(_)) => {}
                 Err(error) if !error.is_damage() => return Err(error),
                 value => return Ok(Version { number, value }),

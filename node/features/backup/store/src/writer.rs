@@ -42,7 +42,7 @@ struct Target {
     recheck: Recheck,
 }
 
-/// How an object has come to be in the store.
+/// Why an object is in the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Source {
     Reused,
@@ -101,8 +101,8 @@ impl GroupWriter {
         })
     }
 
-    /// Begins a section. Returns whether its rows have to be [added](Self::add). They needn't if the previous backup has
-    /// them from the same `source`, and the store still has their objects.
+    /// Begins a section. Returns whether its rows have to be [added](Self::add). That isn't necessary if the previous
+    /// backup has the rows from the same `source`, and the store still has their objects.
     pub async fn begin_section(&mut self, prefix: Vec<u8>, source: Option<u64>) -> Result<bool, StoreError> {
         let mut objects = source.and_then(|source| self.previous.remove(&(prefix.clone(), source)));
         for object in objects.clone().into_iter().flatten() {
@@ -218,7 +218,7 @@ impl Target {
         // object is under way, and that write may fail.
         if !is_created {
             match backend.put(&path, sealed).await {
-                // Only an object that exists can be immutable.
+                // This error proves that the object exists, because only an existing object can be immutable.
                 Err(StoreError::Immutable { .. }) => {}
                 written => written?,
             }

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 pub struct Annotation {
     /// The id, which the leader assigns. It is at least 1, and greater than every earlier id in the cluster.
     pub id: u64,
-    /// The uid of the dashboard that the annotation belongs to. It is empty for an annotation that dashboards find by
-    /// its tags.
+    /// The uid of the dashboard that the annotation belongs to. It is empty if the annotation belongs to no dashboard,
+    /// in which case dashboards find it by its tags.
     pub dashboard: String,
     /// The id of the only panel that shows the annotation, or 0.
     pub panel: u64,

@@ -14,9 +14,10 @@ pub const CONFIG_MAP_EDITOR: &str = "ConfigMap ";
 
 /// Stores Grafana's dashboard files, unchanged and by tenant.
 ///
-/// A read includes every change that was acknowledged before it. Without a majority, it shows what one replica has.
+/// A read includes every change that was acknowledged before it. If there is no quorum, a read returns the state of one
+/// replica, which may be stale.
 pub trait DashboardApi: Send + Sync {
-    /// The dashboards of a tenant, by title.
+    /// Returns the dashboards of a tenant, sorted by title.
     fn list<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, Result<Vec<Summary>, ApiError>>;
 
     /// A dashboard with its text. Fails with [`ErrorCode::NotFound`].
@@ -99,11 +100,12 @@ pub struct Saved {
     pub summary: Summary,
     /// Which of the dashboard's panels the web UI shows.
     pub report: Report,
-    /// `false` if the same text was stored already.
+    /// Whether the dashboard has changed. It is `false` if the same text was stored already.
     pub is_changed: bool,
 }
 
-/// The bytes of a file as text. They are not converted, because a dashboard is stored unchanged.
+/// Returns the bytes of a file as text. Other encodings than UTF-8 are refused instead of converted, because a
+/// dashboard is stored unchanged.
 pub fn as_text(file: &[u8]) -> Result<&str, ApiError> {
     let refuse = |what: &str| ApiError::new(ErrorCode::BadData, format!("{what}; save it as UTF-8"));
     // UTF-16 without a byte order mark is recognized by a zero byte in its first character, which JSON never has.
@@ -119,7 +121,7 @@ pub fn as_text(file: &[u8]) -> Result<&str, ApiError> {
     })
 }
 
-/// A report as gRPC carries it.
+/// Converts a report to its gRPC message.
 pub fn report_message(report: Report) -> v1::DashboardReport {
     let problems = report.problems.into_iter().map(|problem| v1::PanelProblem {
         path: problem.path,

@@ -16,7 +16,8 @@ const MAX_UID_CHARS: usize = 128;
 const MAX_TITLE_CHARS: usize = 255;
 const MAX_TAGS: usize = 50;
 const MAX_TAG_CHARS: usize = 100;
-/// How much of the title a derived uid keeps. With its hash, it stays within Grafana's limit.
+/// The maximum number of characters of the title in a derived uid. Together with the appended hash, the uid stays
+/// within Grafana's limit.
 const SLUG_CHARS: usize = 31;
 
 /// Why a file is not a dashboard that Quorate can store.
@@ -101,7 +102,7 @@ impl Dashboard {
         if tags.len() > MAX_TAGS || tags.iter().any(|tag| tag.chars().count() > MAX_TAG_CHARS) {
             return Err(Error::Tags);
         }
-        // Grafana moves the uid of a resource into its name.
+        // Fall back to the name of the resource, because Grafana moves the uid there when it exports a resource.
         let has_uid = !json["uid"].is_null() && json["uid"] != "";
         let uid = uid_of(if has_uid { &json["uid"] } else { &resource_name }, &title)?;
         if is_converted {
@@ -151,7 +152,7 @@ fn uid_of(given: &Value, title: &str) -> Result<String, Error> {
     match given {
         Value::Null => Ok(derived_uid(title)),
         Value::String(uid) if uid.is_empty() => Ok(derived_uid(title)),
-        // Browsers resolve the path segments `.` and `..`.
+        // `.` and `..` are refused, because browsers would resolve them as path segments in a URL.
         Value::String(uid)
             if uid.len() <= MAX_UID_CHARS && uid.chars().all(is_allowed) && uid != "." && uid != ".." =>
         {

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 /// Names from a file are cut to this many characters in messages.
 const MAX_QUOTED_CHARS: usize = 80;
-/// A report names at most this many things that one panel lacks.
+/// The maximum number of unsupported features that a report names for one panel.
 const MAX_MISSING: usize = 8;
 
 pub(crate) fn list(value: &Value) -> &[Value] {
@@ -24,7 +24,7 @@ pub(crate) fn named(what: &str, name: &str) -> String {
     format!("the {what} {:?}", shortened(name))
 }
 
-/// What a panel needs and the web UI lacks. Each thing is named once.
+/// The features that a panel needs and the web UI lacks. Each feature is named once.
 #[derive(Default)]
 pub(crate) struct Missing(pub(crate) Vec<String>);
 
@@ -35,7 +35,7 @@ impl Missing {
         }
     }
 
-    /// Adds `value` to what is missing, if it is set and not among the `known` values.
+    /// Records `value` as unsupported, if it is set and not among the `known` values.
     pub(crate) fn unless_in(&mut self, known: &[&str], what: &str, value: &Value) {
         let name = text(value);
         if !name.is_empty() && !known.contains(&name) {

@@ -58,7 +58,8 @@ impl<'a> Library<'a> {
     }
 }
 
-/// All panels and rows. A collapsed row holds its panels, and before schema version 16 every row did.
+/// Returns all panels and rows, including nested panels. A collapsed row contains its panels, and before schema version
+/// 16 every row contained them.
 pub(crate) fn panels_of(dashboard: &Value) -> Vec<Panel<'_>> {
     let mut found = Vec::new();
     for panel in children(dashboard, "") {

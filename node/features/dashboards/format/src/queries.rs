@@ -1,4 +1,4 @@
-//! Everything that a dashboard may ask of a data source, whether or not the web UI shows it.
+//! Collects all queries that a dashboard may send to a data source, whether or not the web UI shows their results.
 
 use serde_json::Value;
 
@@ -8,12 +8,12 @@ use crate::sources::{MIXED, Sources, TEMPO, name_of};
 
 /// The keys that hold a query, in targets, variables and annotations.
 const QUERY_KEYS: [&str; 4] = ["expr", "expression", "query", "definition"];
-/// The types of variables whose `query` holds their values.
+/// The types of variables whose `query` field holds a list of values instead of a query.
 const LISTING_TYPES: [&str; 5] = ["custom", "interval", "constant", "textbox", "datasource"];
 /// What `current` holds if all values are selected.
 const ALL: &str = "$__all";
 
-/// The queries of a dashboard, and what goes into them.
+/// The queries of a dashboard, and the variables and labels that are inserted into them.
 #[derive(Debug, Default)]
 pub struct Queries<'a> {
     /// The queries of all panels, variables and annotations, including hidden and disabled ones.
@@ -35,12 +35,12 @@ pub struct Query<'a> {
     pub is_foreign: bool,
 }
 
-/// What a variable can stand for.
+/// A variable and its possible values.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Variable<'a> {
     /// The name of the variable, without `$`.
     pub name: &'a str,
-    /// The values that the file has, each once. They may refer to other variables.
+    /// The distinct values that the file lists for the variable. They may refer to other variables.
     pub values: Vec<String>,
     /// Whether the variable can have further values, from a query or from the user.
     pub is_open: bool,
@@ -74,7 +74,8 @@ impl<'a> Queries<'a> {
         queries
     }
 
-    /// Looks at every level of the file, so that no layout and no plugin hides a query. The parser bounds the depth.
+    /// Searches every level of the file, so that a query is found in any layout and any plugin. The JSON parser bounds
+    /// the depth of the recursion.
     fn collect(&mut self, json: &'a Value, sources: &Sources<'a>, outer: Source<'a>) {
         for item in list(json) {
             self.collect(item, sources, outer);
@@ -94,13 +95,13 @@ impl<'a> Queries<'a> {
         for (key, value) in object {
             match value.as_str() {
                 Some(text) if QUERY_KEYS.contains(&key.as_str()) && !text.is_empty() => {
-                    // An `expr` in a panel of Tempo isn't foreign, because the editor of the web UI can add PromQL
-                    // there.
+                    // An `expr` in a Tempo panel doesn't count as foreign, because the web UI's editor can add PromQL
+                    // to such a panel.
                     let is_foreign =
                         matches!(source, Source::Foreign(kind) if kind != TEMPO || key != "expr");
                     self.all.push(Query { text, is_foreign });
                 }
-                // The data source of a row is not that of its panels.
+                // The panels of a row don't inherit the row's data source.
                 _ if key == "panels" => self.collect(value, sources, Source::Unnamed),
                 _ => self.collect(value, sources, source),
             }
@@ -108,7 +109,7 @@ impl<'a> Queries<'a> {
     }
 }
 
-/// Where the queries at and below some level of the file go.
+/// The data source of the queries at and below some level of the file.
 #[derive(Clone, Copy)]
 enum Source<'a> {
     Unnamed,
@@ -117,8 +118,8 @@ enum Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// Combines this source with the data source `reference` of a deeper level. Grafana's versions differ in whether a
-    /// panel or its target decides, so Prometheus at either level counts.
+    /// Combines this source with the data source `reference` of a deeper level. The result is Prometheus if either is
+    /// Prometheus, because Grafana's versions differ in whether a panel or its target takes precedence.
     fn with(self, reference: &'a Value, sources: &Sources<'a>) -> Source<'a> {
         let name = name_of(reference);
         if name == MIXED || (name.is_empty() && text(&reference["type"]).is_empty()) {

@@ -1,6 +1,6 @@
 //! References to the variables of a dashboard.
 
-/// The longest reference, with its format.
+/// The maximum length of a variable reference, including its format suffix.
 const MAX_REFERENCE_BYTES: usize = 256;
 
 /// Parses the variable reference at the start of `text`, and returns the variable's name and the length of the

@@ -1,5 +1,6 @@
-//! Where the queries of a dashboard go, and which variables they need. Quorate stands in for every Prometheus and
-//! every Loki, and for the metrics queries of every Tempo. `ui/src/dashboard/sources.ts` tells the first two apart.
+//! Determines the data sources of a dashboard's queries, and which variables the queries need. Quorate stands in for
+//! every Prometheus and every Loki, and for the metrics queries of every Tempo. `ui/src/dashboard/sources.ts`
+//! distinguishes Prometheus from Loki.
 
 use std::collections::HashMap;
 
@@ -41,9 +42,9 @@ const LOKI: &str = "loki";
 pub(crate) const TEMPO: &str = "tempo";
 
 pub(crate) struct Sources<'a> {
-    /// The type of data source for which a variable or an input of an exported file stands.
+    /// The data source type that each variable, or each input of an exported file, stands for.
     types: HashMap<&'a str, &'a str>,
-    /// Why a variable can't get its values, by its name.
+    /// For each variable whose values can't be fetched, the reason. The key is the variable's name.
     unfilled: HashMap<&'a str, String>,
 }
 
@@ -82,7 +83,7 @@ impl<'a> Sources<'a> {
         let name = name_of(reference);
         let of_variable = variables_in(name).find_map(|variable| self.types.get(variable).copied());
         match of_variable.unwrap_or(text(&reference["type"])) {
-            // Old files have only a name.
+            // Old files give only the name of a data source, so guess its type from the name.
             "" | "datasource" if name.to_lowercase().contains(LOKI) => Some(LOKI),
             "" | "datasource" => {
                 let is_builtin = matches!(name, "grafana" | "-- Grafana --" | "-- Dashboard --" | "__expr__");
@@ -105,7 +106,7 @@ impl<'a> Sources<'a> {
             .filter(|target| target["hide"] != true)
         {
             // A target's own data source counts only if the panel's data source is unset or mixed. An expression always
-            // uses its own.
+            // uses its own data source.
             let own = &target["datasource"];
             let uses_own = matches!(name_of(of_panel), "" | MIXED) || name_of(own) == "__expr__";
             let foreign = self.foreign(if uses_own && !own.is_null() { own } else { of_panel });
@@ -140,8 +141,8 @@ impl<'a> Sources<'a> {
     }
 }
 
-/// Whether a variable's query for Loki is empty, or calls `label_names` or `label_values`. The query may be a text, or
-/// an object that has the text under `query`.
+/// Whether a variable's query for Loki is empty, or calls `label_names` or `label_values`. The query may be a string,
+/// or an object that has the string under `query`.
 fn is_for_labels(query: &Value) -> bool {
     let written = query.as_str().unwrap_or(text(&query["query"])).trim();
     let function = written.split_once('(').map_or("", |(name, _)| name.trim());

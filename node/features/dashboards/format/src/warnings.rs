@@ -21,7 +21,7 @@ const UNKNOWN_VARIABLES: [&str; 5] = ["__namespace", "__org.id", "__theme", "__u
 #[derive(Deserialize)]
 struct Settings {
     /// For the path of each setting, the values that cause no warning because they change nothing. `false` and empty
-    /// values never cause one.
+    /// values never cause a warning.
     warned: BTreeMap<String, Vec<Value>>,
 }
 

@@ -124,7 +124,8 @@ impl BackupStore {
                 continue;
             };
             match self.objects_in_directory(&item).await {
-                // The section names the directory, so its damage is reported as that of any object.
+                // Ignore the damage here. The section names the directory, so the damage is reported like that of any
+                // other object.
                 Err(error) if error.is_damage() => {}
                 objects => section.objects.extend(objects?),
             }
@@ -215,8 +216,8 @@ impl BackupStore {
             .is_some())
     }
 
-    /// Checks the objects of an item. A lost item stays named, so that the rest of it is still there if the lost object
-    /// comes back.
+    /// Checks the objects of an item. A lost item stays in the index, so that its other objects still exist if the lost
+    /// object is put back.
     async fn check_item(
         &self,
         item: ItemRef,

@@ -1,4 +1,4 @@
-//! Reads frames of items, by ranges of their objects and through the disk cache.
+//! Reads the frames of archived items with range requests, through the disk cache.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -28,13 +28,13 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// node.
 const REQUESTS_PER_READER: usize = 32;
 const MAX_REQUESTS: usize = 64;
-/// Neighbouring frames share a request up to this size.
+/// The maximum size of a range request that fetches several adjacent frames.
 const RANGE_BYTES: usize = 1 << 20;
 /// The largest prefetch. It is limited because a query can't be cancelled during a prefetch.
 const MAX_PREFETCH_BYTES: u64 = 256 << 20;
 /// One prefetch may fill at most `1 / CACHE_PER_PREFETCH_BYTE` of the cache.
 const CACHE_PER_PREFETCH_BYTE: u64 = 8;
-/// The memory of the directories that stay decoded.
+/// The memory limit for the cache of decoded directories.
 const DIRECTORIES_BYTES: usize = 16 << 20;
 /// The memory for the frames that were last read from the disk cache. Neighbouring series share a frame, and each would
 /// otherwise copy and check it again.
@@ -74,7 +74,8 @@ impl ArchiveStore {
         let mut open = self.open.lock().await;
         if let (None, Some((config, url))) = (&*open, &self.location) {
             *open = match BackupStore::open_for_queries(config, url).await {
-                // Only the headers are damaged, so the error must not advise discarding data.
+                // Report a lost key instead of damage. Only the headers are damaged, so the error must not advise
+                // discarding data.
                 Err(error) if error.is_damage() => return Err(StoreError::KeyLost(self.url.clone())),
                 opened => Some(opened?),
             };
@@ -82,8 +83,8 @@ impl ArchiveStore {
         open.clone().ok_or(StoreError::Interrupted)
     }
 
-    /// Sends a request, and repeats it on a freshly opened store if it reports damage. A store that was unmounted or
-    /// replaced since it was opened seems to have lost everything.
+    /// Sends a request. If it reports damage, reopens the store and sends the request again, because a store that was
+    /// unmounted or replaced after it was opened seems to have lost everything.
     async fn request<T, F>(&self, request: impl Fn(BackupStore) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
@@ -105,7 +106,7 @@ impl ArchiveStore {
     }
 }
 
-/// What a node's reads of the archive have done since its start.
+/// Statistics of a node's reads of the archive since the node started.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ArchiveReads {
     /// The requests to the store, without their retries.
@@ -263,8 +264,8 @@ impl ArchiveReader {
     }
 }
 
-/// Runs the requests of one call. It waits for one permit at a time, so concurrent calls take turns, however much each
-/// asks for.
+/// Runs the requests of one call. A call waits for only one permit at a time, so concurrent calls take turns, however
+/// many requests each has.
 async fn in_turns<T, F>(permits: Arc<Semaphore>, requests: Vec<F>) -> Result<Vec<T>, StoreError>
 where
     F: Future<Output = Result<T, StoreError>>,
@@ -366,7 +367,7 @@ impl Archive for ArchiveReader {
 }
 
 impl Shared {
-    /// Sends a request to one store after the other. An object is lost only if every store says so.
+    /// Sends a request to each store in turn. An object counts as lost only if every store reports it as lost.
     async fn request<T, F>(&self, path: &str, request: impl Fn(BackupStore) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
@@ -486,14 +487,14 @@ impl Shared {
         if let Some(frames) = open(&run.directory.objects[first.object].1) {
             return Ok(frames);
         }
-        // A repair, or a backup to another store, writes the same rows with another salt. The salt is at the end of the
-        // object's header.
+        // Try again with the salt at the end of the object's header. A repair, or a backup to another store, writes the
+        // same rows with a different salt than the directory has.
         let header = store.backend.get_range(path, 0..FIRST_FRAME_AT).await?;
         if let Some(frames) = header.last_chunk().and_then(open) {
             return Ok(frames);
         }
-        // Another version may also have compressed the rows differently. Reading the whole object distinguishes that
-        // from damage.
+        // Another version of Quorate may also have compressed the rows differently. Read the whole object to
+        // distinguish that from damage.
         let whole = store.read(path).await?;
         let whole_bytes = run.directory.objects[first.object].0.bytes;
         self.counters.read_bytes.fetch_add(whole_bytes, Relaxed);

@@ -1,4 +1,4 @@
-//! Keeps the values that were added last in memory, up to a size.
+//! A cache in memory that keeps the most recently added values, up to a total size.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;

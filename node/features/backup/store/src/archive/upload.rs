@@ -21,7 +21,8 @@ pub(super) struct Checked {
     pub(super) uploaded_bytes: u64,
 }
 
-/// An item that is being written. Dropping it stops the uploads, and the collector deletes what has arrived.
+/// An item that is being written. Dropping it stops the uploads, and the collector later deletes the objects that were
+/// already uploaded.
 pub struct ItemUpload {
     store: BackupStore,
     group: u32,

@@ -38,7 +38,7 @@ fn reader(fixture: &Fixture, urls: &[&StoreUrl], cache_bytes: u64) -> ArchiveRea
     ArchiveReader::new(stores.collect(), space, runtime)
 }
 
-/// Makes a backup whose state lists some items, and that has prepared others.
+/// Makes a backup of a group that lists the items `listed` and has prepared the items `prepared`.
 async fn name(
     store: &BackupStore,
     at_ms: i64,
@@ -151,7 +151,7 @@ async fn an_item_shares_the_objects_of_a_backup_and_mends_a_damaged_one() {
     assert!(matches!(read(1), Err(ArchiveError::Lost(_))));
     std::fs::write(file_of(&fixture, &store, &rows(1)), b"cut").unwrap();
     assert!(matches!(read(0), Err(ArchiveError::Lost(_))));
-    // The objects get other salts, which the first directory doesn't know.
+    // The second upload repairs the objects. They get new salts, which the directory of the first upload doesn't have.
     assert_ne!(upload(&store, &[rows(1), rows(2)]).await.0, item);
     assert_eq!(read(1).unwrap().0, rows(2).as_bytes());
 }
@@ -317,7 +317,7 @@ async fn the_fallback_of_a_lost_item_is_the_last_backup_with_its_data() {
     back_up(&store, START_MS, &[1], Recheck::NONE).await.unwrap();
     back_up(&store, START_MS + 1, &[2], Recheck::NONE).await.unwrap();
     let item = upload(&store, &[rows(2)]).await.0;
-    // This backup has the item's data as a section of its own too.
+    // This backup also has the item's data in an ordinary section.
     let mut archiving = store.find(Choice::Newest).await.unwrap();
     archiving.id = BackupId(START_MS + 2);
     let unchecked = check(Recheck::NONE);

@@ -76,7 +76,7 @@ async fn a_copy_takes_all_but_the_object_that_is_damaged() {
             .into_iter()
             .map(|backup| source.file(&backup.manifest.unwrap().groups[0].index.path())),
     );
-    // Without its index, nothing says what the objects of a group are.
+    // Don't damage the indexes, because the objects of a group can't be found without its index.
     for damaged in objects.iter().filter(|object| !indexes.contains(object)) {
         let target = Fixture::new();
         flip(damaged, 400);
@@ -128,7 +128,7 @@ async fn a_copy_follows_deletions_except_of_what_is_held_there() {
         (followed.deleted, followed.held),
         (vec![backups[0]], vec![backups[1]])
     );
-    // The source still has the objects, so another copy may be about to name them.
+    // No objects are deleted. The source still has them, so a concurrent copy may be about to name them.
     assert_eq!(followed.collected.objects, 0);
     for _ in 0..2 {
         maintain(&store, backups[2].0, DAY).await;

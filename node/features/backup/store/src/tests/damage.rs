@@ -75,7 +75,7 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
             let now_ms = store.backups().await?.last().map_or(START_MS, |id| id.0) + DAY_MS;
             back_up(&store, now_ms, &sections, Recheck::NONE).await?;
         }
-        // The first backup is thinned, then it is removed, and then its objects are.
+        // The first backup is thinned, then it is removed, and finally its objects are deleted.
         store.thin_out(&keep, i64::MAX, DAY).await?;
         for _ in 0..2 {
             store.thin_out(&keep, i64::MAX, DAY).await?;

@@ -19,7 +19,7 @@ async fn a_backup_uploads_only_what_is_new_and_nothing_is_readable_without_the_k
 
     let store = fixture.open().await.unwrap();
     assert_eq!(restored(&store, Choice::Newest).await, [1, 2, 3].map(rows));
-    // The second one had begun by then, but wasn't finished.
+    // The second backup had begun by this time, but hadn't finished.
     assert_eq!(
         restored(&store, Choice::Before(START_MS + 109)).await,
         [1, 2].map(rows)

@@ -2,7 +2,8 @@
 
 use super::*;
 
-/// The bytes of zstd may change with its version, so the golden files are read and not compared.
+/// The output of zstd may change with its version, so the test only decodes the golden files, and doesn't compare
+/// bytes.
 #[test]
 fn the_golden_files_are_read() {
     let keys = Keys::new([7; 32]);

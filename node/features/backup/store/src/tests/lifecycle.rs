@@ -21,7 +21,7 @@ async fn the_collector_deletes_only_what_no_backup_has_named_for_a_day() {
     ];
     for (elapsed, removed) in steps {
         assert_eq!(maintain(&store, newest.0, elapsed).await, removed);
-        // Only elapsed time counts.
+        // A jump of the wall clock removes nothing, because only elapsed time counts.
         assert_eq!(maintain(&store, newest.0 + 9_000 * DAY_MS, zero).await, (0, 0));
     }
     assert!(foreign.exists() && problems(&store).await.is_empty());
@@ -52,7 +52,7 @@ async fn a_full_store_is_thinned_and_collected() {
     let refusal = store.set_hold(&[second], Hold::Held).await.unwrap_err();
     assert!(refusal.is_full(), "{refusal}");
 
-    // The waiting times are those of a store that has space.
+    // The grace periods are the same as in a store that has space.
     let freeing = store.freeing(crate::Unwritten::default());
     for (elapsed, removed) in [(Duration::ZERO, (0, 0)), (DAY, (1, 0)), (DAY, (0, 2))] {
         assert_eq!(maintain(&freeing, newest.0, elapsed).await, removed);
@@ -85,7 +85,7 @@ async fn a_thinned_backup_can_be_read_and_brought_back_for_a_day() {
         restored(&store, Choice::Before(first.0 + 100)).await,
         [1, 2].map(rows)
     );
-    // A release gives it a whole day again.
+    // After its release, the backup gets a whole day of grace again.
     assert_eq!(
         store.set_hold(&[first], Hold::Released).await,
         Ok(vec![State::Held])
@@ -105,12 +105,12 @@ async fn manifests_show_where_a_history_ends() {
         .await
         .unwrap()
         .index;
-    // A release in advance has no effect.
+    // Releasing a backup that isn't held yet has no effect.
     store
         .set_hold(&[BackupId(START_MS)], Hold::Released)
         .await
         .unwrap();
-    // A recovery, and then disks that were set back.
+    // These backups follow a recovery. The log index then falls, as it does when disks are rolled back.
     for (at, log_index) in (1..).zip([4, 9, 5, 20]) {
         let mut next = manifest(START_MS + at, index);
         next.cluster = "c/1.2".into();

@@ -29,7 +29,7 @@ const DAY_MS: i64 = 86_400_000;
 const DAY: Duration = Duration::from_millis(GRACE_MS);
 const START_MS: i64 = 1_800_000_000_000;
 
-/// Makes one request fail, or all that change an object.
+/// Makes one request fail, or all requests that change an object.
 #[derive(Default)]
 pub(crate) struct Faults {
     requests: AtomicU64,
@@ -47,7 +47,7 @@ impl Faults {
         if !self.is_immutable.load(SeqCst) {
             return Ok(());
         }
-        // The mock bucket in the node's tests covers the wording of GCS.
+        // This is the wording of Azure. The mock bucket in the node's tests covers that of GCS.
         Err(object_store::Error::Generic {
             store: "test",
             source: "Bulk delete request failed for key a: This operation is not permitted as the blob is immutable due to a policy. (code: 409)".into(),
@@ -195,7 +195,7 @@ async fn restored(store: &BackupStore, choice: Choice) -> Vec<Rows> {
     read.map_ok(|(_, rows)| rows).try_collect().await.unwrap()
 }
 
-/// What `quorate backup verify --read` finds.
+/// Returns the problems that `quorate backup verify --read` would find.
 async fn problems(store: &BackupStore) -> Vec<String> {
     let inventory = store.inventory(&store.backups().await.unwrap()).await.unwrap();
     let found = inventory
@@ -222,7 +222,7 @@ async fn maintain(store: &BackupStore, now_ms: i64, elapsed: Duration) -> (usize
     )
 }
 
-/// Makes three hourly backups, of which [`maintain`] thins the first. Only that one has section 1.
+/// Makes three hourly backups, of which [`maintain`] thins the first. Only the first backup has section 1.
 async fn three_backups(store: &BackupStore) -> [BackupId; 3] {
     let ids = [0, 1, 2].map(|hour| BackupId(START_MS + hour * 3_600_000));
     for (id, sections) in ids.into_iter().zip([[1, 2], [2, 3], [4, 5]]) {

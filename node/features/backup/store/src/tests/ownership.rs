@@ -11,7 +11,7 @@ async fn a_store_has_one_owner() {
     assert!(matches!(refused, Err(StoreError::OtherOwner { owner, .. }) if owner == "c/1"));
     store.claim("c/2", |owner| owner == "c/1").await.unwrap();
     assert!(store.claim("c/1", |_| false).await.is_err());
-    // A directory that is unmounted during a backup must not get its manifest.
+    // If the directory is unmounted during a backup, the manifest must not be written to the empty mount point.
     fixture
         .files("")
         .iter()
@@ -52,7 +52,7 @@ async fn lost_headers_come_back_only_from_the_stores_own_key() {
     lose(&["store", "store.copy"]);
     copied.open_copy(&fixture.config, &fixture.url).await.unwrap();
     assert_eq!(fixture.open().await.unwrap().id(), store.id());
-    // An empty location may be a directory that isn't mounted.
+    // An empty location isn't opened, because it may be a directory that isn't mounted.
     let empty = Fixture::new();
     let opened = BackupStore::open_by_header(&empty.config, &empty.url, store.header()).await;
     assert!(opened.unwrap().is_none());
@@ -79,7 +79,7 @@ async fn what_root_writes_to_the_catalog_belongs_to_the_owner_of_the_store() {
     let fixture = Fixture::new();
     let (store, root) = (fixture.writable().await, fixture.dir.path().join("store"));
     back_up(&store, START_MS, &[1], Recheck::NONE).await.unwrap();
-    // Only root can change the owner. Any other user keeps the file, and must then own the catalog too.
+    // This succeeds only for root. Any other user remains the owner of the file, and must then own the catalog too.
     let _ = std::os::unix::fs::chown(root.join("store"), Some(1), None);
     store.set_hold(&[BackupId(START_MS)], Hold::Held).await.unwrap();
     let owner = |path: &std::path::Path| std::os::unix::fs::MetadataExt::uid(&path.metadata().unwrap());

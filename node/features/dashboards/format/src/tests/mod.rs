@@ -123,7 +123,7 @@ fn panels_are_found_in_collapsed_and_in_old_rows() {
     assert_eq!(report.problems[0].missing, ["the panel type \"geomap\""]);
 }
 
-/// What the panel lacks in a dashboard with some variables.
+/// Returns the unsupported features of `panel`, after putting it in a dashboard with some variables.
 fn missing(panel: Value) -> Vec<String> {
     let variables = json!([
         {"name": "metrics", "type": "datasource", "query": "prometheus"},
@@ -330,7 +330,7 @@ fn an_ignored_setting_is_named_once_unless_it_changes_nothing() {
     assert_eq!(warnings(dashboard), expected);
 }
 
-/// Any JSON, with the keys and words that the check looks for.
+/// Generates arbitrary JSON from the keys and words that the check looks for.
 fn any_json() -> impl Strategy<Value = Value> {
     let words = "type|row|panels|spec|rows|tabs|items|element|name|layout|kind|data|queries|query|targets|datasource|uid|id|options|transformations|fieldConfig|overrides|graph|table|stat|list|\\$.|é";
     let leaf = prop_oneof![

@@ -13,7 +13,8 @@ const COLUMNS: u64 = 24;
 const ROW_PX: u64 = 38;
 /// The largest position or height, so that their sums can't overflow.
 const MAX_NUMBER: u64 = 100_000;
-/// A row's title includes the titles of the enclosing rows and tabs, cut to this many characters.
+/// A row's title includes the titles of the enclosing rows and tabs. This is the maximum number of characters that it
+/// takes from them.
 const MAX_OUTER_CHARS: usize = 200;
 
 const CONDITIONS: &str =

@@ -10,7 +10,8 @@ use crate::json::{list, text};
 /// The Classic version whose panels and transformations mean the same as those of V2.
 const SCHEMA_VERSION: u32 = 42;
 
-/// The Classic form of a dashboard's `spec`. What it can't express is named in `warnings`.
+/// Returns the Classic form of a dashboard's `spec`. Adds a warning to `warnings` for each thing that the Classic
+/// schema can't express.
 pub(crate) fn classic(spec: &Value, warnings: &mut Vec<String>) -> Value {
     let flat = layout::Flat::of(spec);
     warnings.extend(flat.warnings.iter().map(|warning| (*warning).to_owned()));
@@ -48,7 +49,7 @@ pub(crate) fn classic(spec: &Value, warnings: &mut Vec<String>) -> Value {
     without_nulls(dashboard)
 }
 
-/// The number that the Classic schema has for one of these words.
+/// Returns the position of `word` in `words`. The Classic schema stores that number where V2 stores the word.
 fn position(words: &[&str], word: &Value) -> Option<usize> {
     words.iter().position(|known| *known == text(word))
 }
