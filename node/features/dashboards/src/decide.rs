@@ -1,4 +1,4 @@
-//! The response to a request and the rows that it changes, as a function of the stored rows.
+//! Decides the response to a request and the rows that it changes, as a pure function of the stored rows.
 
 use std::collections::BTreeSet;
 
@@ -51,7 +51,8 @@ pub fn decide(request: &Request, stored: &Rows, limits: Limits, now_ms: i64) -> 
         },
         Request::Commit(tenant, Change::Delete(uid, expected_revision)) => {
             let key = rows::key(tenant, uid);
-            // An earlier attempt of the same request may have deleted it already.
+            // A missing dashboard is no error, because an earlier attempt of the same request may have deleted it
+            // already.
             if let Some(old) = find(stored, &key) {
                 check_revision(uid, *expected_revision, Some(&Stored::decode(old)?.summary))?;
             }
@@ -126,7 +127,8 @@ fn save(
     let key = rows::key(tenant, &draft.summary.uid);
     match find(stored, &key).map(Stored::decode).transpose()? {
         Some(old) if old.save_id == draft.id => return Ok(Response::Saved(old.summary).into()),
-        // A client whose response was lost sends the same text again, with the revision from before.
+        // The same text is accepted whatever the revision. A client whose response was lost sends the text again, with
+        // a revision that is outdated by now.
         Some(old) if old.packed == draft.packed => return Ok(Response::Unchanged(old.summary).into()),
         old => check_revision(
             &draft.summary.uid,

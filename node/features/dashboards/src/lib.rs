@@ -1,7 +1,8 @@
-//! Stores the dashboards and annotations of tenants as rows of the rules group (docs/internals/adr/0030-dashboards-in-the-rules-group.md).
+//! Stores the dashboards and annotations of tenants as rows of the rules group
+//! (docs/internals/adr/0030-dashboards-in-the-rules-group.md).
 //!
-//! The node that gets a request parses and compresses, in [`Dashboards`]. The group sees only compressed text: the ruler
-//! passes each [`Request`] to [`decide`], and commits the rows that it returns.
+//! The node that receives a request parses and compresses the dashboard, in [`Dashboards`]. The group sees only
+//! compressed text: the ruler passes each [`Request`] to [`decide`], and commits the rows that this function returns.
 
 mod annotations;
 mod decide;

@@ -3,11 +3,11 @@
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
 
-/// A dashboard counts for at least this many bytes. That bounds the number of rows, which every flush and every new leader
-/// copies.
+/// The minimum size that is charged for a dashboard. It bounds the number of rows, which matters because every flush
+/// and every new leader copies all rows.
 pub(crate) const MIN_BYTES: usize = 4 << 10;
 
-/// What a tenant may store. Bytes are those of rows, so they are counted after compression.
+/// The limits on what a tenant may store. Sizes refer to the stored rows, so they are measured after compression.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// The most dashboards of a tenant.
@@ -22,8 +22,8 @@ pub struct Limits {
     /// The maximum number of tenants with dashboards, and separately of tenants with annotations. Every replica of the
     /// rules group holds all their rows in memory.
     pub tenants: usize,
-    /// By how much the tenant's [memory](crate::held_bytes) may grow. Beyond that, its oldest versions or annotations
-    /// are removed to make room for new ones.
+    /// The number of bytes by which the tenant's [memory](crate::held_bytes) may still grow. Beyond that, the tenant's
+    /// oldest versions or annotations are removed to make room for new ones.
     pub room_bytes: usize,
 }
 

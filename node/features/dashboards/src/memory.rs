@@ -7,7 +7,8 @@ use quorate_cluster::table::Row;
 
 use crate::rows::{self, Rows};
 
-/// About the memory of a row besides its key and its value, on a replica that has flushed it.
+/// The approximate memory overhead of a row, in addition to its key and its value, on a replica that has flushed the
+/// row.
 const ROW_BYTES: usize = 256;
 
 pub(crate) fn row_bytes(key: &[u8], value: &[u8]) -> usize {

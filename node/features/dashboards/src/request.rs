@@ -19,16 +19,16 @@ pub trait DashboardGroup: Send + Sync {
     fn ask<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<Response, ApiError>>;
 }
 
-/// A request, with its tenant first.
+/// A request to the rules group. The first field of each variant is the tenant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Request {
     /// Lists the dashboards. Any replica may respond, however stale it is.
     List(String),
     /// Reads the dashboard with a uid. Any replica may respond, however stale it is.
     Get(String, String),
-    /// Says what a change would do. The replica must have caught up.
+    /// Reports what a change would do, without making it. The replica must have caught up with the leader.
     DryRun(String, Change),
-    /// Makes a change, at the leader. It may be repeated.
+    /// Makes a change on the leader. The request is idempotent, so it may be retried.
     Commit(String, Change),
     /// Lists the versions of the dashboard with a uid. Any replica may respond.
     Versions(String, String),
@@ -36,7 +36,8 @@ pub enum Request {
     Version(String, String, u64),
     /// Lists annotations. Any replica may respond.
     Annotations(String, AnnotationFilter),
-    /// Changes an annotation, at the leader. The request may be repeated, and is recognised by its random number.
+    /// Changes an annotation on the leader. The request may be retried, because a retry is recognised by its random
+    /// number.
     Annotate(String, u64, AnnotationChange),
 }
 
@@ -67,7 +68,7 @@ pub struct Draft {
 /// The response to a [`Request`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Response {
-    /// The dashboards of the tenant by title, or the versions of one.
+    /// The tenant's dashboards, sorted by title, or the versions of one dashboard.
     List(Vec<Summary>),
     /// One dashboard.
     Found(Summary, Packed),
@@ -127,7 +128,7 @@ impl Request {
 }
 
 impl Response {
-    /// The bytes for the node that asked.
+    /// Encodes the response for the node that sent the request.
     pub fn encode(&self) -> Bytes {
         // Encoding can't fail: a response holds only types that postcard supports.
         postcard::to_vec(self).unwrap_or_default().into()

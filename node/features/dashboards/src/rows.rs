@@ -8,8 +8,9 @@ use quorate_proto::ErrorCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// The key prefix of all dashboards. The prefix alone is the key of the last revision. It can't collide with the other
-/// keys of the rules group, which begin with a tenant's name, because such a name can't have a slash.
+/// The key prefix of all dashboards. The prefix by itself is the key of the row with the last assigned revision. The
+/// prefix can't collide with the other keys of the rules group: they begin with a tenant's name, which can't contain a
+/// slash.
 pub const PREFIX: &[u8] = b"\x0b/dashboards";
 /// The prefix of the keys of earlier versions.
 const VERSIONS: &[u8] = b"\x09/versions";
@@ -56,7 +57,7 @@ pub(crate) struct Stored {
     pub(crate) packed: Packed,
 }
 
-/// Returns the prefix of the keys of a tenant's dashboards, which no key of another tenant has.
+/// Returns the prefix of the keys of a tenant's dashboards. No key of another tenant has this prefix.
 pub fn tenant_prefix(tenant: &str) -> Vec<u8> {
     [PREFIX, tenant.as_bytes(), &[0]].concat()
 }
@@ -76,7 +77,7 @@ pub(crate) fn holder_of(key: &[u8]) -> Option<&str> {
     let mut prefixes = [PREFIX, VERSIONS, ANNOTATIONS].into_iter();
     let rest = prefixes.find_map(|prefix| key.strip_prefix(prefix))?;
     let name = &rest[..rest.iter().position(|byte| *byte == 0)?];
-    // The keys of counters and markers have no name at this position.
+    // The keys of counters and markers have an empty name here, and belong to no tenant's memory.
     std::str::from_utf8(name).ok().filter(|name| !name.is_empty())
 }
 
@@ -109,7 +110,7 @@ pub(crate) fn annotation_key(tenant: &str, id: u64) -> Vec<u8> {
     [&tenant_annotations(tenant)[..], &id.to_be_bytes()].concat()
 }
 
-/// Keys with their values, in the order of the keys for each prefix.
+/// Rows as pairs of a key and a value. The rows of each prefix are sorted by key.
 pub(crate) type Rows = [(Bytes, Bytes)];
 
 pub(crate) fn find<'a>(stored: &'a Rows, key: &[u8]) -> Option<&'a Bytes> {

@@ -1,5 +1,5 @@
-//! Handles a request on the node that receives it. That node parses, compresses and audits, and asks the group for the
-//! rest.
+//! Handles a request on the node that receives it. That node parses and compresses the dashboard and writes the audit
+//! record. It leaves the rest to the rules group.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ const TEXTS: QueueOptions = QueueOptions {
     max_waiting_per_tenant: Bound::fixed(64),
     ..QueueOptions::new("dashboard_texts", "requests for dashboards")
 };
-/// Changes have a queue of their own, because they wait for long when there is no majority.
+/// The queue for changes. They have their own queue because they wait for a long time when there is no quorum.
 const CHANGES: QueueOptions = QueueOptions {
     name: "dashboard_changes",
     max_running: Bound::NONE,
@@ -114,7 +114,7 @@ impl Dashboards {
         Ok(())
     }
 
-    /// Works on a text, off the runtime's workers.
+    /// Runs CPU-heavy work on a dashboard's text, off the async workers.
     async fn compute<T>(
         &self,
         tenant: &str,
@@ -163,8 +163,8 @@ impl Dashboards {
             Response::Saved(_) => self.check_disk()?,
             _ => {}
         }
-        // The commit always names the revision that it expects. It is repeated after a failover, and must not undo what
-        // somebody else has saved by then.
+        // Always make the commit conditional on a revision. The commit is retried after a failover, and must not
+        // overwrite what somebody else has saved by then.
         let (uid, expected_revision) = match &mut change {
             Change::Save(draft) | Change::Supersede(draft) => {
                 (&draft.summary.uid, &mut draft.expected_revision)

@@ -20,7 +20,7 @@ pub(crate) fn keep(
     limits: Limits,
 ) -> Result<Vec<Row>, ApiError> {
     let mut others = rows::below(stored, &rows::tenant_versions(tenant));
-    // A key ends with its revision, which is one counter for all dashboards.
+    // Sort the newest first. A key ends with its revision, and the revisions of all dashboards come from one counter.
     others.order_by_key(|(key, _)| std::cmp::Reverse(key.last_chunk::<8>().copied()));
     let held_bytes: usize = others.iter().map(|(key, value)| row_bytes(key, value)).sum();
     let max_memory_bytes = limits.room_bytes.saturating_add(held_bytes);

@@ -49,7 +49,8 @@ pub struct AccessControl {
     /// credentials.
     dev_token: Option<TokenHash>,
     users: ArcSwap<Users>,
-    /// The declared credentials, which take precedence over the cluster's tokens and users.
+    /// The credentials from `credentials_dir` (the *declared* credentials). They take precedence over the cluster's
+    /// tokens and users.
     declared: ArcSwap<Declared>,
     declaration_errors: Gauge,
     passwords: Passwords,
@@ -68,8 +69,8 @@ pub struct AccessControl {
 enum Needed {
     Never,
     Always,
-    /// A credential is needed as soon as a token or a user exists. This applies to a node that only its own machine can
-    /// reach.
+    /// A credential is needed as soon as a token or a user exists. This applies to a node that is reachable only from
+    /// its own machine.
     OnceThereIsOne,
 }
 
@@ -197,8 +198,8 @@ impl AccessControl {
         let _ = self.provider.set(provider);
     }
 
-    /// Checks a password, fetches the key of a JWT, or waits for a new session. Must be awaited before
-    /// [`AccessControl::admit`].
+    /// Does the asynchronous part of authentication: checks a password, fetches the key of a JWT, or waits for a new
+    /// session. Must be awaited before [`AccessControl::admit`].
     ///
     /// Fails if too many passwords are being checked.
     pub async fn learn(&self, presented: &Presented<'_>) -> Result<(), ApiError> {
@@ -243,7 +244,7 @@ impl AccessControl {
         self.sessions.set(sessions);
     }
 
-    /// How people sign in, if they can.
+    /// Returns the handler with which people sign in, or `None` if sign-in isn't configured.
     pub fn sign_in(&self) -> Option<SignIn<'_>> {
         self.provider.get()?.sign_in()
     }
@@ -288,12 +289,12 @@ impl AccessControl {
         self.needed == Needed::Never
     }
 
-    /// Whether every request is admitted just because only this machine reaches the node.
+    /// Whether every request is admitted only because the node is reachable from no other machine.
     pub fn trusts_this_machine(&self) -> bool {
         self.needed == Needed::OnceThereIsOne && self.is_open()
     }
 
-    /// Admits a request, or says what it lacks.
+    /// Admits a request, or returns an error that says which credential or role it lacks.
     pub fn admit(&self, need: Need, presented: &Presented<'_>) -> Result<Grant, ApiError> {
         let wanted = match need {
             Need::Tenant(_) => presented.tenant()?,
@@ -479,7 +480,7 @@ impl AccessControl {
             Refusal::Oidc(error) => error.explained(),
             Refusal::Session => ("session", "the session has ended; sign in again"),
         };
-        // The record omits the advice, which is meant for the client.
+        // Cut the advice off the message for the record of refusals, because the advice is meant for the client.
         let fact = what.split([':', ';']).next().unwrap_or(what);
         self.note_refusal_of(presented, self.claimed(presented), reason, fact);
         let code = match why {
@@ -541,7 +542,7 @@ pub struct Permissions {
 }
 
 impl Login {
-    /// A login that has `role` for the tenant `default`, and may read everything.
+    /// Returns a login that has `role` for the tenant `default`, and may read everything.
     fn of_default_tenant(who: String, role: Role) -> Login {
         let scope = |role, tenant| Scope { role, tenant };
         let scopes = vec![
@@ -577,8 +578,8 @@ impl Login {
             }
             return Err(ApiError::new(ErrorCode::Forbidden, what));
         }
-        // Writes aren't checked, so that a sender keeps writing to the one tenant that it may write to. Deletions with
-        // the role `write` call `check_writers_tenant`.
+        // Writes aren't checked for an ambiguous tenant, so that a sender that may write to only one tenant keeps
+        // writing to it. Deletions with the role `write` call `check_writers_tenant` instead.
         if let (Need::Tenant(role @ (Role::Rules | Role::Admin)), None) = (need, wanted) {
             self.check_one_tenant(role)?;
         }
@@ -612,9 +613,9 @@ impl Login {
         Err(ApiError::new(ErrorCode::Forbidden, what))
     }
 
-    /// Returns the tenant for a request that names none. That is the only tenant for which the login has `role`, or
-    /// else the default tenant. A login that lacks the role everywhere gets the tenant of its other roles, and is then
-    /// refused for that tenant.
+    /// Returns the tenant for a request that names none. If the login has `role` for exactly one tenant, that tenant is
+    /// returned, and otherwise the default tenant. If the login has `role` for no tenant, its other roles decide in the
+    /// same way, and the request is then refused for that tenant.
     fn only_tenant(&self, role: Role) -> &str {
         let includes = |scope: &Scope| scope.role == role || scope.role == Role::Admin;
         let lacks_role = !self.scopes.iter().any(includes);

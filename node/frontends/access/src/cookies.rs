@@ -5,13 +5,13 @@ use http::header::COOKIE;
 use oauth2::url::Url;
 
 const SESSION: &str = "quorate_session";
-/// The most cookies with one name that are read. A browser sends one for each path that has the name, so a few may
-/// belong to other clusters on the same host.
+/// The maximum number of cookies with the same name that are read. A browser sends one cookie per matching path, so a
+/// few may belong to other clusters on the same host.
 const MAX_OF_A_NAME: usize = 4;
 
 /// The values of a cookie in a request.
 pub(crate) fn values<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterator<Item = &'a str> {
-    // The cookies of other programs on this host needn't be ASCII.
+    // Split the header as bytes, because the cookies of other programs on this host needn't be ASCII.
     let pairs = headers.get_all(COOKIE).iter();
     let pairs = pairs.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
     let own = pairs.filter_map(move |pair| {

@@ -1,5 +1,5 @@
-//! How the files and sockets that the process may open are shared out. The database comes first: a flush that can't
-//! create its file ends the process, while a client without a connection can ask another node.
+//! Divides the process's limit of open files among the database and the ports. The database has priority: a flush that
+//! can't create its file ends the process, while a client that can't connect can ask another node.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -11,22 +11,23 @@ use quorate_connections::SPARE;
 /// The descriptors that a node needs besides connections and tables of the database: its log, the files that flushes
 /// and merges write, folders, `/proc`, and the runtime. About 50 have been observed.
 const OWN: u64 = 128;
-/// Connections with one other node: one for each of seven purposes, in both directions, and some more
-/// while they are replaced.
+/// The descriptors that are reserved for each peer. There is one connection for each of seven purposes in both
+/// directions, plus a few more while connections are being replaced.
 const OF_A_PEER: u64 = 20;
 /// How many tables of the database should stay open. Further tables are opened when they are read.
 const TABLES: u64 = 1_024;
-/// With room for this many tables, which hold terabytes, the database needs no limit.
+/// If there are descriptors for this many tables, which hold terabytes, the database gets no limit of open files.
 const AMPLE_TABLES: u64 = 1 << 16;
 
-/// Room for the connections of this many more nodes is kept if the limit allows it, because nodes join at run time.
+/// The number of additional nodes for whose connections descriptors are reserved, as far as the limit allows. The
+/// reserve is needed because nodes join at run time.
 const GROWTH: u64 = 255;
 
 /// The number of members that the cluster had when this process started. Like the limit of open files, it applies to
 /// the whole process.
 static MEMBERS: AtomicU64 = AtomicU64::new(0);
 
-/// The shares of a limit of open files.
+/// The division of the limit of open files among its users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Descriptors {
     /// The limit.
@@ -44,13 +45,14 @@ pub struct Descriptors {
 }
 
 impl Descriptors {
-    /// Shares out the current limit of the process.
+    /// Divides the current limit of the process.
     pub fn of(config: &Config) -> Descriptors {
         let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         Descriptors::share(limit, config, MEMBERS.load(Ordering::Relaxed))
     }
 
-    /// Sets how many members the cluster has, which `peers` may not list. Call it before anything is shared out.
+    /// Sets the number of the cluster's members, because `peers` may not list all of them. Call it before the limit is
+    /// divided.
     pub fn set_members(members: u64) {
         MEMBERS.store(members, Ordering::Relaxed);
     }
@@ -64,8 +66,8 @@ impl Descriptors {
         let needed = fixed + http + grpc + TABLES;
         let growth = (limit.saturating_sub(needed) / 2 / OF_A_PEER).min(GROWTH);
         let left = limit.saturating_sub(fixed + growth * OF_A_PEER);
-        // If the limit is too low, both ports are scaled down in proportion, to share half of what is left. Each needs
-        // at least one connection.
+        // If the limit is too low, the connection limits of both ports are scaled down proportionally, so that together
+        // they use half of the remaining descriptors. Each port gets at least one connection.
         let room = (left / 2).min(http + grpc);
         let part = |wanted: u64| {
             if limit >= needed {
@@ -114,8 +116,8 @@ impl Descriptors {
     }
 }
 
-/// Raises the limit of open files as far as the process may, and warns if that is not enough. Shells leave the limit
-/// low for the sake of old programs.
+/// Raises the soft limit of open files to the hard limit, and warns if that is not enough. Shells set a low soft limit
+/// for the sake of old programs.
 pub fn raise_limit(config: &Config) {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum {

@@ -15,8 +15,8 @@ use quorate_series::DAY_MS;
 
 /// How long before its expiry a credential is reported. It is never reported in the first half of its lifetime.
 const AHEAD_MS: i64 = 30 * DAY_MS;
-/// A credential with at most this lifetime isn't reported, because a program renews it or it is meant to end. Any other
-/// credential is still reported for this long after it has expired.
+/// This duration has two uses. A credential with at most this lifetime isn't reported, because a program renews it or
+/// it is meant to expire. Any other credential is still reported for this long after it has expired.
 const SHORT_MS: i64 = 7 * DAY_MS;
 /// The most certificates of clients that are remembered, and the most series of the metric.
 const MAX_KEPT: usize = 1_000;
@@ -54,8 +54,8 @@ fn is_reported((begins_ms, ends_ms): (i64, i64), now_ms: i64) -> bool {
 }
 
 impl Expiries {
-    /// Replaces the known tokens. Among several tokens with one name, the one that lasts longest counts, because it has
-    /// replaced the others.
+    /// Replaces the known tokens. If several tokens have the same name, only the token that expires last counts,
+    /// because it has replaced the others.
     pub(crate) fn set_tokens<'a>(&self, tokens: impl Iterator<Item = &'a Token>) {
         let mut known = self.0.lock();
         known.retain(|(kind, _), _| *kind != CredentialKind::Token);
@@ -69,7 +69,7 @@ impl Expiries {
         }
     }
 
-    /// Notes the first and the last second of a certificate that is in use.
+    /// Records the validity period of a certificate that is in use.
     pub(crate) fn note_certificate(
         &self,
         kind: CredentialKind,
@@ -91,7 +91,7 @@ impl Expiries {
         }
     }
 
-    /// The end and the name of each token that is still valid, the earliest first.
+    /// Returns the expiry time and the name of each token that is still valid, the earliest expiry first.
     fn valid_tokens(&self, now_ms: i64) -> Vec<(i64, String)> {
         let known = self.0.lock();
         let valid = known

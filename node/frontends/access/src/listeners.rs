@@ -1,5 +1,5 @@
-//! Every port is bound before anything else happens, so that a port that is taken is found at once and
-//! not after minutes of replay.
+//! Binds all ports at the very start, so that a port conflict is found at once and not after minutes of replaying the
+//! log.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use crate::{Connection, Connections, Descriptors, ListenAddrs, Tls};
 
-/// How many connections may wait to be accepted; the kernel caps it at `net.core.somaxconn`. A client beyond the
-/// backlog retries only after a second, and tokio's 128 are too few when the agents of a dead node all connect at once.
+/// The listen backlog, which the kernel caps at `net.core.somaxconn`. A client that doesn't fit into the backlog
+/// retries only after a second. Tokio's default of 128 is too small when the agents of a dead node all connect at once.
 const BACKLOG: u32 = 4_096;
 
 /// The bound ports.
@@ -90,7 +90,7 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
-    // A restart needn't wait until the kernel has forgotten the old connections.
+    // With `SO_REUSEADDR`, a restart needn't wait until the old connections have left `TIME_WAIT`.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)

@@ -26,7 +26,7 @@ pub(crate) struct LoginSource {
 impl LoginSource {
     pub(crate) fn new(from: Option<IpAddr>, user: Key, user_exists: bool) -> LoginSource {
         let from = from.map(|address| match address {
-            // A host chooses the lower 64 bits itself, so the /64 prefix identifies it.
+            // Identify an IPv6 host by its /64 prefix, because it can choose the lower 64 bits itself.
             IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
             IpAddr::V4(_) => address,
         });
@@ -76,7 +76,7 @@ impl LoginThrottle {
         failures.any(|failure| failure.login == login && failure.is_checked)
     }
 
-    /// Notes what the check of a login has found.
+    /// Records the result of checking a login.
     pub(crate) fn settle(&mut self, source: LoginSource, login: Key, is_right: bool) {
         if let Some(failures) = self.0.get_mut(&source) {
             failures.retain_mut(|failure| {
@@ -86,8 +86,8 @@ impl LoginThrottle {
         }
     }
 
-    /// Evicts expired sources, and those with unknown user names, since anybody can send thousands of them. If the
-    /// table is still more than half full, it is cleared.
+    /// Evicts expired sources. Also evicts sources with unknown user names, since anybody can send thousands of such
+    /// names. If the table is still more than half full, it is cleared.
     fn make_room(&mut self) {
         self.0.retain(|source, failures| {
             source.user_exists

@@ -1,5 +1,5 @@
-//! Checks passwords. A check deliberately takes a tenth of a second of CPU time, so that nobody can try many. Right
-//! passwords are remembered, since agents send theirs with each request.
+//! Checks passwords. A check deliberately takes a tenth of a second of CPU time, so that nobody can try many passwords.
+//! Correct passwords are cached, since agents send their password with each request.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -83,7 +83,7 @@ pub(crate) struct Attempt<'a> {
     pub(crate) hash: Option<&'a str>,
 }
 
-/// What a password turned out to be.
+/// The result of checking a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Right,
@@ -122,11 +122,13 @@ impl Passwords {
         }
     }
 
-    /// Returns the verdict if it is known without hashing. A password counts as a guess until it is found to be right.
+    /// Returns the verdict if it is known without hashing. Until a password is found to be correct, it counts as a
+    /// failed attempt for throttling.
     pub(crate) fn known(&self, attempt: Attempt<'_>) -> Option<Verdict> {
         let (source, key) = self.keys(attempt);
         let mut throttle = self.throttle.lock();
-        // The right password is throttled too. Otherwise the response would reveal it at no cost.
+        // Throttle the correct password too. Otherwise an attacker could keep guessing, and recognize the correct
+        // password by its response.
         if throttle.is_throttled(source) {
             return Some(Verdict::Limited);
         }
@@ -137,7 +139,7 @@ impl Passwords {
         throttle.is_wrong(source, key).then_some(Verdict::Wrong)
     }
 
-    /// Whether a password is the one of a user.
+    /// Checks whether a password is the user's password.
     pub(crate) async fn check(&self, attempt: Attempt<'_>) -> Result<Verdict, ApiError> {
         if let Some(verdict) = self.known(attempt) {
             return Ok(verdict);
@@ -146,8 +148,8 @@ impl Passwords {
         let _waiting = self.waiting.try_acquire().map_err(|_| busy())?;
         let turn = self.turn.clone().acquire_owned().await.map_err(|_| busy())?;
         let (source, key) = self.keys(attempt);
-        // The panels of a dashboard send their requests all at once, so another one may have verified the password
-        // meanwhile.
+        // Look in the cache again. The panels of a dashboard send their requests all at once, so another request may
+        // have verified the password meanwhile.
         let is_remembered = self.right.lock().contains(&key);
         let password = attempt.password.to_owned();
         let hash = attempt.hash.unwrap_or(self.dummy_hash).to_owned();
@@ -230,7 +232,7 @@ mod tests {
             assert_eq!(log_in("fd00::1", "secret").await, Verdict::Right);
             assert_eq!(log_in("fd00::1", &failure.to_string()).await, Verdict::Wrong);
         }
-        // Made-up users don't evict the count.
+        // Attempts with made-up user names must not evict the count of failures.
         for user in 0..5_000 {
             passwords.known(Attempt {
                 from: None,

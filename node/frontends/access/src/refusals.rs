@@ -1,4 +1,5 @@
-//! The requests that this node has refused. They are not replicated, since anybody could fill the Raft logs.
+//! Records the requests that this node has refused. The records are not replicated, since anybody could otherwise fill
+//! the Raft logs.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -10,17 +11,18 @@ use quorate_runtime::{Clock as _, SystemClock};
 const MAX_RECORDS: usize = 2_048;
 /// How long a repeated refusal is counted in the same record.
 const SPAN_MS: i64 = 3_600_000;
-/// The maximum number of records per sender within `SPAN_MS`. A sender is identified by its name, or else by its
-/// address. Its further refusals share one record, so that no client can evict the records of others.
+/// The maximum number of records per sender within `SPAN_MS`. A sender is identified by its name, or by its address if
+/// it has no name. Its further refusals share one record, so that no client can evict the records of other clients.
 const MAX_PER_SENDER: usize = 32;
-/// The maximum length of each text in a record. With [`MAX_RECORDS`], all fit into one message.
+/// The maximum length of each text in a record. It is small enough that [`MAX_RECORDS`] records fit into one message.
 const MAX_TEXT_BYTES: usize = 256;
 /// The texts for the request and the reason in the shared record of a sender that has exceeded `MAX_PER_SENDER`.
 const REST: [&str; 2] = ["other requests", "too many kinds to list"];
 
 /// Who has sent a refused request.
 pub(crate) enum Sender {
-    /// A token, a user or a person that the cluster or its identity provider knows. Behind a proxy, many share an address.
+    /// A token, a user or a person that the cluster or its identity provider knows. Such senders are distinguished by
+    /// name, because many share one address behind a proxy.
     Named(String),
     /// An identity that anybody can claim, such as the id of an unknown token. It may be empty.
     Unknown(String),

@@ -12,7 +12,8 @@ use tokio::sync::watch;
 
 use crate::token::{self, TokenHash};
 
-/// A session that is younger than this may have been stored by another node without having reached this one yet.
+/// The age up to which an unknown session is waited for. Another node may have stored such a new session, which hasn't
+/// been replicated to this node yet.
 const NEW_MS: u64 = 10_000;
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
 
@@ -50,7 +51,7 @@ impl SessionTable {
         {
             let mut known = self.0.subscribe();
             let arrived = known.wait_for(|all| all.as_ref().is_some_and(|all| all.contains_key(id)));
-            // After a timeout, the session is unknown.
+            // A timeout is ignored here. The session is then treated as unknown.
             let _ = tokio::time::timeout(LONGEST_WAIT, arrived).await;
         }
     }

@@ -106,7 +106,7 @@ fn need(path: &str) -> Option<Need> {
         ("grpc.reflection.v1.ServerReflection" | "grpc.reflection.v1alpha.ServerReflection", _) => {
             Need::Login
         }
-        // The transport's guard lets only nodes reach these services.
+        // These need no role here, because the transport's guard lets only nodes reach them.
         (
             "quorate.internal.v1.Raft"
             | "quorate.internal.v1.Peer"

@@ -15,7 +15,7 @@ use crate::limits::MIN_BYTES;
 use crate::rows::{Stored, decode_revision};
 use crate::{Change, Draft, Limits, Packed, Request, Response, decide};
 
-/// The rows of a group that commits at once.
+/// A fake rules group, which commits rows immediately.
 struct Group {
     rows: Rows,
     limits: Limits,
@@ -133,7 +133,7 @@ fn a_tenant_at_its_count_can_replace_and_another_can_add() {
 
 #[test]
 fn bytes_are_limited_exactly_for_a_tenant_whatever_others_store() {
-    /// A dashboard whose row has the given size in bytes, for a tenant of one letter.
+    /// Returns a dashboard whose row has the given size in bytes, provided that the tenant's name has one letter.
     fn sized(uid: &str, bytes: usize) -> Draft {
         let mut group = Group::new(Limits::STANDARD);
         let id = u64::MAX - bytes as u64;

@@ -2,7 +2,7 @@ use super::*;
 
 fn supersede(group: &mut Group, tenant: &str, uid: &str, frame: &[u8]) {
     let request = Request::Commit(tenant.into(), Change::Supersede(draft(uid, frame)));
-    // The second one is a repetition.
+    // The second request is a retry, and must get the same response.
     assert_eq!(group.ask(&request).unwrap(), group.ask(&request).unwrap());
 }
 

@@ -1,8 +1,8 @@
-//! The connections of a port: bounded, and closed when they are idle to make room for new ones.
+//! Limits the connections of a port, and closes idle connections to make room for new ones.
 //!
-//! Clients keep connections open that they rarely use, and some never send a request. So a port that is full
-//! closes the connection that was idle longest, which every client expects of a server. Only when all are busy
-//! is a request refused, with an error that says why.
+//! Clients keep connections open that they rarely use, and some never send a request. So a port that is full closes the
+//! connection that has been idle longest, which every client has to expect from a server. A request is refused only
+//! when all connections are busy, with an error that says why.
 
 use std::collections::{BTreeMap, HashMap};
 use std::pin::Pin;
@@ -22,9 +22,9 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How many connections may be open beyond the limit of a port. Further connections wait to be accepted. On a spare
-/// connection, operators and peers are served, but a client gets an error while all other connections are busy.
-/// Connections that are being closed count as spare too.
+/// The number of *spare* connections, which may be open beyond the limit of a port. Further connections wait to be
+/// accepted. Operators and peers are served on a spare connection, but a client gets an error while all other
+/// connections are busy. Connections that are being closed count as spare too.
 pub const SPARE: usize = 32;
 /// Pause after a failure to accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -36,7 +36,7 @@ const WARNING_PAUSE: Duration = Duration::from_secs(60);
 pub enum ClientKind {
     /// A client. Its requests are refused on a connection beyond the limit.
     Client,
-    /// An operator or a probe, who needs a response most when all connections are busy.
+    /// An operator or a health probe. These need a response especially when all connections are busy.
     Operator,
     /// Another node. Its connections stay open when they are idle.
     Peer,
@@ -140,7 +140,7 @@ impl Connections {
         }
     }
 
-    /// Waits until another connection may be open.
+    /// Waits until there is room for another connection.
     async fn room(&self) {
         loop {
             {
@@ -216,7 +216,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Cancelled when the connection has to make room.
+    /// Returns a token that is cancelled when the connection must close to make room for another one.
     pub fn closing(&self) -> &CancellationToken {
         &self.close
     }

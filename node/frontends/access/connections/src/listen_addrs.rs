@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 
-/// How many connections that another port has passed on may wait for the server.
+/// The capacity of the queue for connections that another port has passed on to this server.
 const WAITING: usize = 4;
 
 /// Where the connections of a server come from.

@@ -1,6 +1,8 @@
-//! Resolves the names of peers independently of the dials, and keeps their last addresses (AVL-5).
+//! Resolves the names of peers in the background, independently of connection attempts, and caches their last known
+//! addresses (AVL-5).
 //!
-//! A dial has less time than a look-up may take, and nodes have to reach each other while the name server is down.
+//! A connection attempt may time out before a look-up finishes, and nodes have to reach each other while the name
+//! server is down.
 
 use std::collections::HashMap;
 use std::io;
@@ -15,7 +17,7 @@ use tokio::time::Instant;
 /// If a name has known addresses, a caller waits only this long for a newer answer, counted from the start of the
 /// look-up.
 const FRESH_WITHIN: Duration = Duration::from_millis(250);
-/// A look-up that fails is repeated no sooner than this after its start.
+/// The minimum time between the start of a failed look-up and its retry.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// The most names that are kept. Beyond that, the least recently requested one is forgotten.
 const MAX_NAMES: usize = 4_096;
@@ -36,7 +38,8 @@ struct Name {
     look_up_began: Instant,
 }
 
-/// The addresses of names. Each name has at most one look-up under way, which outlasts its callers.
+/// A cache of the addresses of names. At most one look-up per name runs at a time, and it continues after its callers
+/// have given up.
 #[derive(Debug, Default)]
 pub(crate) struct Resolver {
     names: Mutex<HashMap<String, Name>>,
@@ -58,7 +61,7 @@ impl Resolver {
         let (mut answers, began) = self.begin_look_up(name, look_up);
         let is_known = !answers.borrow().addresses.is_empty();
         let has_ended = async {
-            // The look-up has a sender, so this fails only if the runtime has ended it.
+            // The look-up task holds a sender, so this wait fails only if the runtime has ended that task.
             let _ended = answers.wait_for(|answers| !answers.is_looking_up).await;
         };
         if is_known {
@@ -94,7 +97,7 @@ impl Resolver {
             answers: Arc::default(),
             look_up_began: Instant::now(),
         });
-        // A look-up under way holds the other reference.
+        // Check the reference count too: a look-up task that is still alive holds a second reference.
         let is_under_way = known.answers.borrow().is_looking_up && Arc::strong_count(&known.answers) > 1;
         let has_just_failed =
             known.answers.borrow().error.is_some() && known.look_up_began.elapsed() < RETRY_AFTER;
@@ -158,7 +161,8 @@ mod tests {
     const NAME: &str = "peer:7401";
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Resolves a name at a server that answers with this host, or fails, after `delay`. Returns the host and the time taken.
+    /// Resolves a name with a fake name server that answers with this host, or fails, after `delay`. Returns the host
+    /// and the time taken.
     async fn resolve(
         resolver: &Resolver,
         name: &str,

@@ -24,17 +24,17 @@ use crate::subject::Subject;
 /// The size of the read buffer below TLS. rustls reads 4 KiB at a time, and without a buffer each read would be a
 /// system call.
 const READ_BUFFER_BYTES: usize = 32 << 10;
-/// The kernel probes a connection to a peer that has been silent for this long.
+/// The idle time after which the kernel sends TCP keep-alive probes on a connection to a peer.
 const PROBE_AFTER: Duration = Duration::from_secs(2);
 /// The time between two probes that get no response.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// The kernel closes a connection to a peer that has acknowledged neither data nor probes for this long.
+/// The time after which the kernel closes a connection to a peer that acknowledges neither data nor probes.
 const DEAD_AFTER: Duration = Duration::from_secs(4);
 
 /// A connection after its TLS handshake.
 pub type Encrypted = TlsStream<BufReader<Wire>>;
 
-/// What carries the bytes of a connection.
+/// The transport that carries the bytes of a connection.
 pub enum Wire {
     /// A direct connection.
     Tcp(TcpStream),
@@ -58,7 +58,7 @@ impl Wire {
     }
 }
 
-/// Calls a method of whichever wire it is.
+/// Calls a method on the stream inside a `Wire`, whichever variant it is.
 macro_rules! on_wire {
     ($wire:expr, $method:ident $(, $argument:expr)*) => {
         match $wire.get_mut() {
@@ -104,7 +104,7 @@ impl AsyncWrite for Wire {
     }
 }
 
-/// Makes a connection that sends small writes at once.
+/// Opens a TCP connection that sends small writes at once (`TCP_NODELAY`).
 pub async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
@@ -129,7 +129,7 @@ pub fn buffered(wire: impl Into<Wire>) -> BufReader<Wire> {
     BufReader::with_capacity(READ_BUFFER_BYTES, wire.into())
 }
 
-/// A connection of a port, or to another node.
+/// A connection that a port has accepted, or that this node has opened to another node.
 pub struct Socket {
     stream: Stream,
     remote: Arc<Remote>,
@@ -140,7 +140,7 @@ pub struct Socket {
 /// those files are replaced.
 pub type Verify = Box<dyn Fn() -> Option<CancellationToken> + Send + Sync>;
 
-/// The certificate of the other side. The connection lasts only while that is valid.
+/// The certificate that the other side has presented. The connection stays open only while the certificate is valid.
 pub struct Shown {
     last_s: Option<i64>,
     verify: Verify,
@@ -149,7 +149,8 @@ pub struct Shown {
 }
 
 impl Shown {
-    /// A certificate that is valid until the second `last_s`, if any. `verify` is called when `replaced` is cancelled.
+    /// Tracks a certificate that is valid until the Unix time `last_s`, or indefinitely if that is `None`. `verify` is
+    /// called when `replaced` is cancelled.
     pub fn new(last_s: Option<i64>, replaced: CancellationToken, verify: Verify) -> Shown {
         Shown {
             last_s,
@@ -187,7 +188,7 @@ enum Stream {
 }
 
 impl Socket {
-    /// The other side. Requests carry it among their extensions.
+    /// Returns the other side of the connection. Requests carry this value among their extensions.
     pub fn remote(&self) -> &Arc<Remote> {
         &self.remote
     }
@@ -212,8 +213,8 @@ impl Socket {
         }
     }
 
-    /// Creates an encrypted connection whose certificates don't log anybody in: one set up by the web configuration
-    /// file, or that of a joining node.
+    /// Creates an encrypted connection whose certificates don't log anybody in. This is for connections that the web
+    /// configuration file sets up, and for those of a joining node.
     pub fn without_login(stream: Encrypted) -> Socket {
         Socket {
             remote: Arc::new(Remote {
@@ -240,7 +241,7 @@ pub fn address(stream: &TcpStream) -> Option<IpAddr> {
     stream.peer_addr().ok().map(|address| address.ip().to_canonical())
 }
 
-/// Calls a method of whichever stream it is.
+/// Calls a method on the stream of a socket, whether it is encrypted or not.
 macro_rules! either {
     ($socket:expr, $method:ident $(, $argument:expr)*) => {
         match &mut $socket.get_mut().stream {

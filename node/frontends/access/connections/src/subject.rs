@@ -60,7 +60,7 @@ impl Subject {
         cluster
     }
 
-    /// The alternative name that makes a certificate one of this subject.
+    /// Returns the subject alternative name that identifies this subject in a certificate.
     pub fn name(&self) -> String {
         match self {
             Subject::Node { cluster, node } => format!("n{node}.{cluster}.{DOMAIN}"),
@@ -75,7 +75,8 @@ pub fn scope_name(cluster: &str, scope: &Scope) -> String {
     format!("{SCHEME}{cluster}/role/{scope}")
 }
 
-/// The alternative name of a certificate that a node got by joining. The cluster renews only those.
+/// Returns the alternative name that marks a certificate which a node got by joining. The cluster renews only such
+/// certificates.
 pub fn joined_name(cluster: &str) -> String {
     format!("{SCHEME}{cluster}/joined")
 }

@@ -1,5 +1,5 @@
-//! The tokens and users that `credentials_dir` declares. No Raft log has them, so they work without a quorum, and end
-//! with their files.
+//! The tokens and users that `credentials_dir` declares. They aren't stored in any Raft log, so they work without a
+//! quorum, and stop working when their files are removed.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ pub(super) struct Declared {
     /// The name and the roles of each token.
     pub tokens: HashMap<TokenHash, (String, Vec<Scope>)>,
     pub users: Users,
-    /// Why a subdirectory declares nothing, by its name.
+    /// For each subdirectory that is invalid and so declares nothing, the reason. The key is the subdirectory's name.
     pub errors: BTreeMap<String, String>,
 }
 

@@ -19,7 +19,7 @@ pub struct Presented<'a> {
     pub(super) remote: Option<&'a Remote>,
     /// The result of checking the request against the users of the web configuration file, if that has any.
     pub(super) web: Option<&'a WebLogin>,
-    /// Method and path.
+    /// The method and the path of the request.
     pub(super) asks: [&'a str; 2],
 }
 

@@ -21,7 +21,7 @@ fn printable(claims: &Map<String, Value>, name: &str) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-/// A name that people recognize, or else the subject.
+/// Returns a name that people recognize, or the `sub` claim if there is no such name.
 pub(super) fn name(claims: &Map<String, Value>) -> String {
     let names = ["preferred_username", EMAIL, "sub"].into_iter();
     let is_trusted = |name: &&str| *name != EMAIL || is_email_verified(claims) != Some(false);

@@ -1,7 +1,7 @@
-//! What a browser keeps between the beginning of a sign-in and its callback.
+//! The state that a browser keeps in a cookie between the beginning of a sign-in and its callback.
 //!
-//! The state, the nonce and the PKCE verifier are hashes of the whole cookie. So any node can check them without a shared
-//! key, and a changed cookie matches none of them.
+//! OAuth's `state`, the nonce and the PKCE verifier are hashes of the whole cookie. So any node can check them without
+//! a shared key, and a tampered cookie matches none of them.
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use base64::Engine as _;
@@ -19,11 +19,11 @@ const MAX_RETURN_BYTES: usize = 2_000;
 
 /// A sign-in that has begun.
 pub(super) struct Flow {
-    /// A random secret, the start in seconds and the return path, separated by dots.
+    /// The value of the cookie: a random secret, the start time in seconds and the return path, separated by dots.
     pub(super) cookie: String,
 }
 
-/// Whether a path stays below the external URL when it is appended to it.
+/// Whether appending `target` to the external URL gives a URL that is still below the external URL.
 pub(super) fn is_own_path(target: &str) -> bool {
     let path = target.split(['?', '#']).next().unwrap_or_default();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-_".contains(&byte);
@@ -56,7 +56,7 @@ impl Flow {
         }
     }
 
-    /// The sign-in of this browser that has this state, with its return path.
+    /// Finds the sign-in with this `state` among the browser's cookies, and returns it with its return path.
     pub(super) fn find(
         headers: &HeaderMap,
         state: &str,

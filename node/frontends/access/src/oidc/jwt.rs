@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::TokenError;
 use super::keys::Key;
 
-/// Only asymmetric algorithms: with HMAC, anybody could sign with a published key.
+/// The accepted algorithms. All are asymmetric, because with HMAC anybody could sign a token with the published key.
 const ALGORITHMS: [Algorithm; 3] = [Algorithm::RS256, Algorithm::ES256, Algorithm::EdDSA];
 
 /// Whether a credential looks like a JWT, which begins with a JSON object in base64.
@@ -64,7 +64,8 @@ fn validation(key: &Key, issuer: &str, audience: &str) -> Validation {
     validation.set_audience(&[audience]);
     // The library skips the check of a claim that is absent, unless it is required.
     validation.set_required_spec_claims(&["iss", "aud"]);
-    // Verified tokens are cached, so their times are checked at each use, by the node's clock.
+    // Don't check the times here. Verified tokens are cached, so their times are checked at each use, by the node's
+    // clock.
     validation.validate_exp = false;
     validation.validate_nbf = false;
     validation

@@ -57,8 +57,8 @@ impl Key {
             return None;
         }
         let bytes = |text: &Option<String>| URL_SAFE_NO_PAD.decode(text.as_ref()?).ok();
-        // Leading zeros are corrected here, because some providers pad a modulus with a zero, or omit those of a
-        // coordinate. The library's own reader of keys would keep these flaws, and no signature would verify.
+        // Normalize leading zeros, because some providers add a zero to a modulus, or omit the zeros of a coordinate.
+        // The library's own key parser would keep these flaws, and no signature would verify.
         let (algorithm, public) = match (entry.kty.as_str(), entry.crv.as_deref()) {
             ("RSA", _) => {
                 let number = |text| {

@@ -47,20 +47,21 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 const MAX_REMEMBERED: usize = 4_096;
-/// The most sign-ins that talk to the provider at a time. Anybody can begin one.
+/// The maximum number of sign-ins that contact the provider concurrently. The limit is needed because anybody can begin
+/// a sign-in.
 const MAX_SIGN_INS: usize = 32;
 
 /// Verifies the tokens of an identity provider with the keys that it publishes.
 pub struct Provider {
     config: OidcConfig,
     client: Client,
-    /// Where people see the web UI, and the cookie of their sessions. `None` if they can't sign in.
+    /// The external URL of the web UI, and the session cookie. `None` if people can't sign in.
     site: Option<(Url, Cookie)>,
     sign_ins: Semaphore,
     known: ArcSwap<Known>,
     /// Signals that a client has sent a token with an unknown key.
     wanted: Notify,
-    /// Changes after each try to fetch keys.
+    /// Signals the end of each attempt to fetch keys.
     tries: watch::Sender<()>,
     /// A cache of verified tokens, by hash. Agents send their token with each request, and verifying a signature costs
     /// more than a look-up.
@@ -225,7 +226,7 @@ impl Provider {
                     tried,
                     is_answered,
                 }));
-                // A revoked key may have signed some of the cached tokens.
+                // Clear the cache, because a key that is now revoked may have signed some of the cached tokens.
                 self.checked.lock().clear();
             }
             None => {
@@ -286,13 +287,14 @@ impl Provider {
         self.client.send(request).await
     }
 
-    /// How people sign in, if they can.
+    /// Returns the handler with which people sign in, or `None` if sign-in isn't configured.
     pub(crate) fn sign_in(&self) -> Option<SignIn<'_>> {
         let (external_url, session_cookie) = self.site.as_ref()?;
         Some(SignIn::new(self, external_url, session_cookie))
     }
 
-    /// Waits for the provider's new keys, if a token needs them and the last ones were fetched long enough ago.
+    /// If no known key fits the token, requests the provider's keys and waits for them. Does nothing if the last fetch
+    /// was too recent.
     pub(crate) async fn learn(&self, text: &str) {
         let Ok(header) = jwt::header(text) else {
             return;
@@ -310,7 +312,8 @@ impl Provider {
         }
     }
 
-    /// Whether keys may be fetched again. The pause keeps invented key ids from causing constant fetches.
+    /// Whether keys may be fetched again. The pause between fetches keeps tokens with made-up key ids from causing
+    /// constant fetches.
     fn is_due(&self, known: &Known) -> bool {
         known
             .tried
@@ -384,8 +387,8 @@ impl Identity {
 }
 
 impl Known {
-    /// The keys that may have signed a token: those with the id that it names and those without an id, or all keys if
-    /// it names none.
+    /// Returns the keys that may have signed a token. If the token names a key id, these are the keys with that id or
+    /// without an id. Otherwise they are all keys.
     fn candidates<'a>(&'a self, header: &'a Header) -> impl Iterator<Item = &'a Key> {
         let wanted = header.kid.as_deref();
         let keys = self.keys.iter();

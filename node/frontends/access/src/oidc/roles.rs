@@ -11,7 +11,7 @@ const MAX_SCOPES: usize = 64;
 /// How many of a person's groups an error names.
 const NAMED_GROUPS: usize = 20;
 
-/// Why somebody whom the provider has identified gets no session.
+/// The reason why a person gets no session, although the provider has authenticated them.
 #[derive(Debug, thiserror::Error)]
 #[error("{why}")]
 pub struct NoRoles {
@@ -22,7 +22,7 @@ pub struct NoRoles {
     /// Whether the person's existing sessions must end. They stay if the provider has merely left the groups out of the
     /// token.
     pub ends_sessions: bool,
-    /// What the provider has named, and what to do.
+    /// A message that says which groups or roles the provider has sent, and what to do.
     why: String,
 }
 

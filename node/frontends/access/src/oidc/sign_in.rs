@@ -48,7 +48,8 @@ type OAuthClient = oauth2::Client<
     BasicRevocationErrorResponse,
 >;
 
-/// What a sign-in needs of the token endpoint's response. Providers differ in the types of the other fields.
+/// The fields of the token endpoint's response that a sign-in needs. The other fields aren't parsed, because providers
+/// differ in their types.
 #[derive(Serialize, Deserialize)]
 struct Tokens {
     access_token: AccessToken,
@@ -88,7 +89,7 @@ impl TokenResponse for Tokens {
 /// Why a sign-in has failed. The messages are for the person who has tried.
 #[derive(Debug, thiserror::Error)]
 pub enum SignInError {
-    /// The request is wrong.
+    /// The parameter `return` is not a path of the web UI.
     #[error("the parameter `return` must be a path of the web UI, such as /alerts")]
     ForeignReturn,
     /// The state matches no cookie.
@@ -107,7 +108,7 @@ pub enum SignInError {
     Irregular {
         /// The person's name in the audit log.
         who: String,
-        /// The rest of a sentence about the token.
+        /// The violation, worded as the end of the error's sentence about the token.
         why: String,
     },
     /// The person is known, but gets no session.
@@ -405,8 +406,8 @@ impl<'a> SignIn<'a> {
             )
         };
         let mut verified = verify();
-        // The token came from the provider itself, so the keys are refreshed at once. `oidc.refresh_pause` has nothing
-        // to protect against here.
+        // Refresh the keys at once, ignoring `oidc.refresh_pause`. The pause protects against made-up tokens, but this
+        // token came from the provider itself.
         if verified == Err(TokenError::Unsigned) {
             self.refresh().await?;
             verified = verify();
@@ -457,8 +458,8 @@ impl<'a> SignIn<'a> {
         }
         let info = match self.user_info(token, endpoints).await {
             Ok(info) => info,
-            // Some providers refuse their own access tokens at the userinfo endpoint, and put all claims in the ID
-            // token.
+            // Continue if the ID token alone gives roles. Some providers refuse their own access tokens at the userinfo
+            // endpoint, and put all claims in the ID token.
             Err(error) if !claims::scopes_of_person(claims, &self.provider.config).is_empty() => {
                 tracing::warn!(%error, "a person signs in with the claims of the ID token alone");
                 return Ok(());

@@ -13,7 +13,7 @@ const DAY_S: i64 = 86_400;
 /// How many days before its expiry a certificate causes a warning. A running node uses the same period.
 const WARNED_DAYS: i64 = 30;
 
-/// Fails if nodes refuse the certificate. Warns if it ends soon, or lacks one of the hosts.
+/// Fails if other nodes would refuse the certificate. Warns if it expires soon, or lacks one of `hosts`.
 pub(super) fn verify(loaded: &Loaded, hosts: &[&str], now_s: i64) -> anyhow::Result<Vec<String>> {
     let (own, between) = loaded.chain.split_first().context("there is no certificate")?;
     let now = UnixTime::since_unix_epoch(Duration::from_secs(now_s.unsigned_abs()));

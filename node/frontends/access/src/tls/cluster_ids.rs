@@ -6,8 +6,8 @@ use quorate_fault::mutant;
 
 /// The ids of the clusters that a certificate or a CA stands for.
 ///
-/// A node's certificate names one id. A CA that pods sign with has several ids. Release 0.6.0 derived the id from the
-/// bytes of the CA's subject, and different programs encode the same subject differently.
+/// A node's certificate names one id. A CA with which pods sign their own certificates has several ids, because release
+/// 0.6.0 derived the id from the bytes of the CA's subject, and different programs encode the same subject differently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterIds {
     /// The id that a new cluster gets.
@@ -50,8 +50,9 @@ impl ClusterIds {
         })
     }
 
-    /// Chooses the id for a node without data, given the cluster ids that other nodes have `reported`. A former id
-    /// wins, because a node can only have got it from existing data. Ids of other clusters are ignored.
+    /// Chooses the id for a node without data, given the cluster ids that other nodes have `reported`. If one of the
+    /// former ids (those of release 0.6.0) is reported, it is chosen, because the reporting node can only have got it
+    /// from existing data. Ids of other clusters are ignored.
     pub fn choose(&self, reported: &[String]) -> &str {
         let former = self.former.iter().find(|id| reported.contains(id));
         former

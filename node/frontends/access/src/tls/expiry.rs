@@ -4,17 +4,17 @@ use rustls::pki_types::CertificateDer;
 use yasna::tags::TAG_UTCTIME;
 use yasna::{ASN1Result, BERReader, BERReaderSeq, Tag};
 
-/// The last second of a certificate, since 1970.
+/// Returns the last second in which a certificate is valid, as Unix time.
 pub(super) fn of(certificate: &CertificateDer<'_>) -> Option<i64> {
     validity(certificate).map(|(_, last)| last)
 }
 
-/// The first and the last second of a certificate, since 1970.
+/// Returns the first and the last second in which a certificate is valid, as Unix time.
 pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {
     let seconds = yasna::parse_der(certificate, |reader| {
         reader.read_sequence(|reader| {
             let seconds = reader.next().read_sequence(signed_part)?;
-            // The algorithm and the signature.
+            // Skip the algorithm and the signature.
             skip(reader, 2)?;
             Ok(seconds)
         })
@@ -24,12 +24,12 @@ pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {
 
 fn signed_part(reader: &mut BERReaderSeq<'_, '_>) -> ASN1Result<(i64, i64)> {
     reader.read_optional(|reader| reader.read_tagged(Tag::context(0), |version| version.read_der()))?;
-    // Serial number, algorithm, issuer.
+    // Skip the serial number, the algorithm and the issuer.
     skip(reader, 3)?;
     let seconds = reader
         .next()
         .read_sequence(|reader| Ok((time(reader.next())?, time(reader.next())?)))?;
-    // Subject, key, and extensions if there are any.
+    // Skip the subject, the key, and any extensions.
     while reader.read_optional(|reader| reader.read_der())?.is_some() {}
     Ok(seconds)
 }

@@ -18,9 +18,9 @@ use tokio_util::sync::CancellationToken;
 use super::{Subject, expiry};
 use crate::pem::certificates;
 
-/// The authorities that are trusted, several while one replaces another.
+/// The file with the trusted authorities. It has several authorities while one is replacing another.
 pub(super) const AUTHORITIES: &str = "ca.crt";
-/// The certificate, and those between it and an authority.
+/// The file with the certificate, followed by any intermediate certificates.
 pub(super) const CERTIFICATE: &str = "tls.crt";
 /// The private key of the certificate.
 pub(super) const KEY: &str = "tls.key";
@@ -73,7 +73,7 @@ pub(super) struct Loaded {
     pub(super) trusted: Arc<dyn ClientCertVerifier>,
     /// Verifies the nodes that this node calls.
     pub(super) trusted_servers: Arc<WebPkiServerVerifier>,
-    /// The certificate, and those between it and an authority.
+    /// The certificate, followed by any intermediate certificates.
     pub(super) chain: Vec<CertificateDer<'static>>,
     pub(super) trust_files: TrustFiles,
     /// Cancelled when these files are replaced by newer ones.
@@ -82,7 +82,7 @@ pub(super) struct Loaded {
     pub(super) subject: Subject,
     /// The last second in which the certificate is valid, since 1970.
     pub(super) expires: i64,
-    /// The last second of the authority that expires first.
+    /// The earliest expiry among the authorities, in Unix seconds.
     pub(super) authorities_expire: i64,
 }
 

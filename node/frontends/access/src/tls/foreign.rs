@@ -15,7 +15,7 @@ use super::{ClusterIds, Subject};
 
 const SUBJECT_KEY_ID: [u64; 4] = [2, 5, 29, 14];
 const BASIC_CONSTRAINTS: [u64; 4] = [2, 5, 29, 19];
-/// Every encoding of this many attributes of a subject is tried, which makes at most 6,561 hashes.
+/// The maximum number of a subject's attributes for which every encoding is tried. That gives at most 6,561 hashes.
 const MAX_VARIED_ATTRIBUTES: usize = 8;
 
 /// An attribute of a subject, such as the common name.
@@ -83,7 +83,8 @@ pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(ClusterIds, 
 }
 
 impl Attribute {
-    /// The encoding that Go chooses, so that the CAs which Helm made for 0.6.0 keep their id.
+    /// Returns the string encoding that Go would choose. Using it lets the CAs that Helm made for release 0.6.0 keep
+    /// their id.
     fn canonical_tag(&self) -> Tag {
         PrintableString::try_from(self.text.as_str()).map_or(TAG_UTF8STRING, |_| TAG_PRINTABLESTRING)
     }
@@ -137,7 +138,7 @@ fn parts(certificate: &[u8]) -> ASN1Result<CertificateFields> {
 
 fn signed_part(reader: &mut BERReaderSeq<'_, '_>) -> ASN1Result<CertificateFields> {
     reader.read_optional(|reader| reader.read_tagged(Tag::context(0), |version| version.read_der()))?;
-    // Serial number, algorithm, issuer and validity.
+    // Skip the serial number, the algorithm, the issuer and the validity.
     for _ in 0..4 {
         reader.next().read_der()?;
     }

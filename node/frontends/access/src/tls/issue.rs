@@ -26,7 +26,7 @@ const SIGNED: &str = "signed.txt";
 /// How far the start of a certificate's validity is backdated, because the clocks of nodes may be behind this one.
 const VALID_BEFORE: Duration = Duration::from_secs(3_600);
 
-/// An uncompressed point of P-256: this byte, and two coordinates of 32 bytes.
+/// The first byte of an uncompressed P-256 point. Two coordinates of 32 bytes follow it.
 const UNCOMPRESSED: u8 = 4;
 pub(super) const PUBLIC_KEY_BYTES: usize = 65;
 
@@ -97,7 +97,7 @@ impl Authority {
             KeyPair::from_pem(&key).with_context(|| folder.join(AUTHORITY_KEY).display().to_string())?;
         let mut name = name_of(&cluster, &key);
         if !der.windows(name.len()).any(|bytes| bytes == name.as_bytes()) {
-            // Older authorities have only the cluster's id in their names.
+            // The authority has the older form of name, which contains only the cluster's id.
             name = format!("Quorate cluster {cluster}");
         }
         Ok(Authority {
@@ -110,9 +110,9 @@ impl Authority {
         })
     }
 
-    /// Reads an authority that another program has made, from `tls.crt` and `tls.key`. The first certificate signs, and
-    /// all are trusted. The authority uses the id for a new cluster, until [`Authority::sign_for`] selects another of
-    /// the returned ids.
+    /// Reads an authority that another program has made, from `tls.crt` and `tls.key`. The first certificate in the
+    /// file is used for signing, and all are trusted. The authority signs for the id that a new cluster would get,
+    /// until [`Authority::sign_for`] selects another of the returned ids.
     pub fn open_foreign(folder: &Path) -> anyhow::Result<(Authority, ClusterIds)> {
         let read = |name: &str| {
             let path = folder.join(name);
@@ -132,7 +132,7 @@ impl Authority {
         Ok((authority, ids))
     }
 
-    /// Makes the certificates that the authority signs from now on name this cluster.
+    /// Sets the cluster that is named in the certificates which the authority signs from now on.
     pub fn sign_for(&mut self, cluster: &str) {
         cluster.clone_into(&mut self.cluster);
     }
@@ -189,7 +189,7 @@ impl Authority {
     /// Fails unless a node that joins may get a certificate for these hosts and this key.
     pub fn check_request(hosts: &[String], public_key: &[u8]) -> anyhow::Result<()> {
         for host in hosts {
-            // With such a name, the node could pose as another node.
+            // Refuse wildcards and internal names, because the node could use them to pose as another node.
             ensure!(
                 !host.contains('*') && !host.to_ascii_lowercase().contains(DOMAIN),
                 "a node that joins gets no certificate for `{host}`; advertise another name"
@@ -315,8 +315,8 @@ impl Authority {
         Ok(params.signed_by(key, &issuer)?.pem())
     }
 
-    /// Writes a certificate with its key and this authority into a folder, in the form that a node or a client reads.
-    /// Existing files are replaced. A running node loads the files once they fit together.
+    /// Writes a certificate, its key and this authority into a folder, in the form that a node or a client reads.
+    /// Existing files are replaced. A running node loads the files as soon as they are consistent with each other.
     pub fn save_issued(&self, issued: &Issued, folder: &Path) -> anyhow::Result<()> {
         fs::create_dir_all(folder).with_context(|| format!("can't create {}", folder.display()))?;
         write(&folder.join(AUTHORITIES), &self.certificate, 0o644)?;

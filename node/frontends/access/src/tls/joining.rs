@@ -30,7 +30,8 @@ impl JoinDialer {
         JoinDialer(None)
     }
 
-    /// Accepts any server. Send nothing secret over it, and verify what it returns.
+    /// Returns a dialer that accepts any server. Send nothing secret over its connections, and verify what the server
+    /// returns.
     pub fn unverified() -> anyhow::Result<JoinDialer> {
         let verifier = AnyServer(aws_lc_rs::default_provider().signature_verification_algorithms);
         let config = builder()?
@@ -190,7 +191,7 @@ impl NodeCertificate {
         })
     }
 
-    /// Shows this certificate, and accepts only that of `member`.
+    /// Returns a dialer that presents this certificate, and accepts only the certificate of `member`.
     pub fn dialer(&self, member: u64) -> anyhow::Result<JoinDialer> {
         let member = Subject::Node {
             cluster: self.cluster.clone(),

@@ -32,7 +32,8 @@ pub(super) fn by_certificate(stream: Encrypted, own: &Arc<Certificates>, verifie
                 SystemClock.now_ms(),
             );
         }
-        // Nodes keep their connections, because an expiry must not partition a cluster.
+        // The connections of nodes stay open after their certificates expire, because an expiry must not partition a
+        // cluster.
         let is_node = matches!(remote.subject, Some(Subject::Node { .. }));
         let last_s = expiry::of(certificate).filter(|_| !is_node);
         let certificate = certificate.clone();

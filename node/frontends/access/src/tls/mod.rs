@@ -1,4 +1,4 @@
-//! How connections are secured: whose certificates are accepted, and whether other connections are.
+//! Secures connections: decides whose certificates are accepted, and whether unencrypted connections are accepted.
 //!
 //! Enforces ACC-4.
 
@@ -64,7 +64,7 @@ pub enum Protocol {
 pub struct Tls {
     certificates: Option<Arc<Certificates>>,
     web: Option<Arc<WebConfig>>,
-    /// Whether unencrypted connections are accepted, and made to nodes that don't support TLS.
+    /// Whether this node accepts unencrypted connections, and opens them to nodes that don't support TLS.
     plain: bool,
     refusals: Arc<Refusals>,
 }
@@ -102,7 +102,7 @@ impl Tls {
                 location()
             );
         };
-        // A node that joins may leave its id to the cluster.
+        // A `node_id` of 0 matches any certificate, because a joining node may let the cluster choose its id.
         ensure!(
             node == config.node_id || config.node_id == 0,
             "{}: the certificate is for node {node}, and node_id is {}",
@@ -184,7 +184,7 @@ impl Tls {
         }
     }
 
-    /// What [`Tls::set_issuer_failing`] has noted.
+    /// Returns the value that [`Tls::set_issuer_failing`] has recorded.
     pub fn is_issuer_failing(&self) -> bool {
         self.certificates
             .as_ref()
@@ -279,7 +279,7 @@ impl Tls {
             .await
         {
             Ok(stream) => Ok(login::by_certificate(stream.into(), own, &current)),
-            // Plain connections are allowed until the last node has its certificate.
+            // Fall back to a plain connection, which is allowed until the last node has its certificate.
             Err(_) if self.plain => Ok(Socket::plain(connect().await?)),
             Err(error) => Err(io::Error::new(
                 error.kind(),
@@ -288,8 +288,9 @@ impl Tls {
         }
     }
 
-    /// Whether the certificate that a caller has shown identifies it as `node`. Returns `None` if certificates don't
-    /// decide that: this node has none, or it accepts plain connections and the caller has shown no node's certificate.
+    /// Whether the certificate that a caller has presented identifies it as `node`. Returns `None` if certificates
+    /// can't decide that. This is the case if this node has no certificates, or if it accepts plain connections and the
+    /// caller has presented no node certificate.
     pub fn is_node(&self, subject: Option<&Subject>, node: Option<u64>) -> Option<bool> {
         let Some(own) = &self.certificates else {
             return None;

@@ -81,7 +81,7 @@ impl Tls {
             Subject::of(&certificate) == Some(Subject::Node { cluster, node }),
             "the certificate isn't that of node {node}"
         );
-        // Requiring only half of the lifetime leaves room for clocks that differ.
+        // Nodes renew after two thirds of the lifetime. Requiring only half of it here allows for clock skew.
         ensure!(
             is_due(&certificate, &own.cluster, 3, now_ms),
             "only a certificate that a node got by joining is renewed, and only in the second half of its life"

@@ -118,8 +118,7 @@ impl Signed {
         }
         let list = CertificateRevocationListParams {
             this_update: time(now),
-            // The list stays valid for as long as an authority, because there is no other place to get a newer one
-            // from.
+            // The list is valid for as long as an authority is, because nodes have nowhere to fetch a newer list from.
             next_update: time(now + DAY * AUTHORITY_DAYS),
             crl_number: number(u128::from(now.as_secs())),
             issuing_distribution_point: None,

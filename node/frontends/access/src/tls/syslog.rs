@@ -47,8 +47,8 @@ impl Tls {
 fn for_syslog(of_http: &ServerConfig) -> Arc<ServerConfig> {
     let mut config = of_http.clone();
     config.alpn_protocols.clear();
-    // Many senders never read. If a session ticket were left unread, closing would reset the connection and discard
-    // their last messages.
+    // Send no session tickets, because many senders never read. If a ticket were left unread, closing would reset the
+    // connection and discard their last messages.
     config.send_tls13_tickets = 0;
     Arc::new(config)
 }

@@ -63,7 +63,7 @@ async fn meet(client: &Tls, server: &Tls) -> io::Result<(Socket, Socket)> {
     let accept = async { server.accept(listener.accept().await?.0, Protocol::Grpc).await };
     let greet = async {
         let mut near = client.dial(1, &address).await?;
-        // Clients speak first, in HTTP of every version.
+        // In every version of HTTP, the client sends the first bytes.
         near.write_all(b"PRI").await?;
         near.flush().await?;
         io::Result::Ok(near)
@@ -117,7 +117,7 @@ async fn a_revoked_certificate_loses_its_connections_and_gets_no_others() {
     assert_eq!(stays.read(&mut [0; 9]).await.unwrap(), 3, "others stay");
     assert_eq!(server.refusals().all()[0].why, "its certificate was revoked");
 
-    // Another certificate for the same node, by the authority as it was saved.
+    // Reopen the saved authority, and issue another certificate for the same node.
     let mut authority = Authority::open(&folders.of("authority")).unwrap();
     folders.issue(&mut authority, 2);
     assert!(meet(&open(&two, 2), &server).await.is_ok());

@@ -18,8 +18,8 @@ use webpki::EndEntityCert;
 use super::file::{Material, TlsSection};
 use crate::pem::certificates;
 
-/// Names of suites that Go knows, and that are accepted without effect. The library doesn't offer the old ones, and the
-/// three of TLS 1.3 are always enabled.
+/// The cipher suites that Go knows, and that the file may name without effect. The TLS library doesn't offer the old
+/// suites, and the three suites of TLS 1.3 are always enabled.
 const OLD_SUITES: [&str; 11] = [
     "TLS_RSA_WITH_AES_128_CBC_SHA",
     "TLS_RSA_WITH_AES_256_CBC_SHA",

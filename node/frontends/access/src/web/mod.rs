@@ -50,7 +50,7 @@ struct Seen {
 pub enum WebLogin {
     /// The request has the password of this user.
     User(Arc<str>),
-    /// The request is from nobody that the file knows, so it needs another credential.
+    /// The request has no password of any user in the file, so it needs another credential.
     Needed,
     /// The client has sent too many wrong passwords.
     Limited,
@@ -71,8 +71,9 @@ impl WebConfig {
         })
     }
 
-    /// Reloads the file, but only if it or a file that it names has changed, because clients have to set up their
-    /// encrypted sessions again after each reload. After an error, the previous configuration stays in force.
+    /// Reloads the configuration if the file, or a file that it names, has changed. Needless reloads are avoided
+    /// because clients have to set up their TLS sessions again after each reload. After an error, the previous
+    /// configuration stays in force.
     pub(crate) fn reload(&self) -> anyhow::Result<()> {
         let changed = Current::read(&self.path, Some(&self.current.load().seen))?;
         if let Some(changed) = changed {

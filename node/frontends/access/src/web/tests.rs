@@ -3,7 +3,7 @@ use std::process::Command;
 use super::*;
 use crate::Authority;
 
-/// Each case is a file, whether Prometheus accepts it, and a part of Quorate's error.
+/// Each case has the text of a file, whether Prometheus accepts the file, and a part of Quorate's error message.
 const FILES: &[(&str, bool, &str)] = &[
     ("", true, ""),
     ("tls_server_config:\n", true, ""),
