@@ -120,7 +120,7 @@ fn need(path: &str) -> Option<Need> {
     })
 }
 
-/// Puts access control before services.
+/// A Tower layer that runs access control in front of the services.
 #[derive(Clone)]
 pub struct Admission(pub Arc<AccessControl>);
 
@@ -164,7 +164,8 @@ where
         let presented = Presented::of(request.headers(), request.extensions()).asking("gRPC", path);
         match self.access.admit(need, &presented) {
             Ok(grant) => {
-                // A stream gets no span, because its call returns before its first message.
+                // A stream gets no span, because its call returns before the first message arrives, so the span would
+                // measure nothing.
                 let span = if is_stream {
                     Span::none()
                 } else {

@@ -18,7 +18,7 @@ use super::caller::grant;
 /// The size limit of a recovery request. A request for a plan contains a survey of each node.
 pub(super) const MAX_RECOVERY_BYTES: usize = 32 << 20;
 
-/// Both services.
+/// Implements the services `Backups` and `Recovery`.
 pub(super) struct BackupService(pub(super) Frontend);
 
 #[tonic::async_trait]

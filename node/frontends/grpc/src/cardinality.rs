@@ -1,4 +1,4 @@
-//! Statistics on the series on this node, for `quorate tsdb analyze`.
+//! Statistics about the series that this node stores, for `quorate tsdb analyze`.
 
 use quorate_api::{Cardinality, ChunkStats, Churn, Counts, Percentiles};
 use quorate_proto::v1;
@@ -7,7 +7,7 @@ use quorate_proto::v1;
 const LIMIT_MAX: u32 = 10_000;
 const DEFAULT_LIMIT: u32 = 10;
 
-/// How many entries a list may have, by the limit that a request names.
+/// Returns the number of entries per list for a request that asks for `wanted`. 0 selects the default.
 pub(super) fn limit(wanted: u32) -> usize {
     match wanted {
         0 => DEFAULT_LIMIT as usize,

@@ -92,7 +92,7 @@ impl Cluster for ClusterService {
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let api = &self.0.apis()?.cluster;
         let mut status = api.status()?;
-        // Only the replicas of a shard know who leads it. So if this node lacks the state of a group, the status comes
+        // Only the replicas of a shard know its leader. So if this node lacks the state of a group, take the status
         // from the overview of the whole cluster.
         if status
             .groups

@@ -18,7 +18,7 @@ struct Inner {
     left: Notify,
 }
 
-/// Counts a request as running until it is dropped.
+/// A guard that counts a request as running until the guard is dropped.
 pub struct Inside(Arc<Inner>);
 
 impl PublicGate {
@@ -52,7 +52,7 @@ impl PublicGate {
     /// Refuses new requests and waits until the running ones have ended.
     pub async fn close(&self) {
         self.0.closed.store(true, Ordering::SeqCst);
-        // This ends the idle streams.
+        // Wake the idle streams, so that they end.
         self.0.left.notify_waiters();
         loop {
             let left = self.0.left.notified();

@@ -64,13 +64,13 @@ pub use write::WriteService;
 pub struct Frontend {
     /// Counts and refuses requests.
     pub gate: PublicGate,
-    /// What the node offers. Filled when the node is up.
+    /// The node's APIs. They are set once the node has started.
     pub apis: Arc<OnceLock<Apis>>,
     /// Limits the memory that requests with samples hold. The limit for spans is in `metrics`.
     pub bytes_in_flight: BytesInFlight,
-    /// Counts the values that are skipped.
+    /// The node's metrics, which count the values that are skipped.
     pub metrics: Arc<Metrics>,
-    /// Longest a write may take.
+    /// The timeout of a write.
     pub write_timeout: Duration,
     /// How OpenTelemetry's series are named.
     pub naming: Arc<Naming>,

@@ -24,7 +24,7 @@ pub(super) const METRICS_SERVICE: &str = "opentelemetry.proto.collector.metrics.
 pub(super) const TRACE_SERVICE: &str = "opentelemetry.proto.collector.trace.v1.TraceService";
 pub(super) const LOGS_SERVICE: &str = "opentelemetry.proto.collector.logs.v1.LogsService";
 
-/// The values of the parameter of [`OtlpService`], which can't be an enum.
+/// The values of the const parameter of [`OtlpService`]. They are integers because a const parameter can't be an enum.
 pub(super) const METRICS: u8 = 0;
 pub(super) const TRACES: u8 = 1;
 pub(super) const LOGS: u8 = 2;
@@ -54,7 +54,7 @@ impl<const SIGNAL: u8> Service<http::Request<Body>> for OtlpService<SIGNAL> {
         let frontend = self.0.clone();
         Box::pin(async move {
             let max_bytes = match frontend.apis() {
-                // This limit is the same for all tenants.
+                // Any tenant will do here, because this limit is the same for all tenants.
                 Ok(apis) => apis.write.decode_limits(DEFAULT_TENANT).max_decompressed_bytes,
                 Err(error) => return Ok(Status::from(error).into_http()),
             };
@@ -68,8 +68,8 @@ impl<const SIGNAL: u8> Service<http::Request<Body>> for OtlpService<SIGNAL> {
             };
             let response = grpc.unary(service_fn(export), request).await;
             Ok(match Status::from_header_map(response.headers()) {
-                // `OutOfRange` is tonic's code for a message that is too large. It is replaced because exporters would
-                // retry such a message for ever.
+                // `OutOfRange` is tonic's code for a message that is too large. Replace the code, because exporters
+                // would retry such a message forever.
                 Some(status) if status.code() == Code::OutOfRange => {
                     Status::resource_exhausted(status.message()).into_http()
                 }

@@ -35,7 +35,7 @@ pub(super) fn pack<T: Message>(items: impl Iterator<Item = T>) -> impl Iterator<
     })
 }
 
-/// A series in one piece, or in several that follow each other in time.
+/// Splits a large series into pieces that follow each other in time. A small series stays in one piece.
 pub(super) fn cut(series: v1::MatrixSeries) -> Vec<v1::MatrixSeries> {
     let histogram_bytes = |histogram: &v1::Histogram| histogram.encoded_len() + TAG_BYTES;
     let all_histograms: usize = series.histograms.iter().map(histogram_bytes).sum();

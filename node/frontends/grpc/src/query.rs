@@ -266,7 +266,8 @@ impl Query for QueryService {
             read,
         };
         let messages = queries.raw_stream(caller, params).flat_map(move |part| {
-            // The request counts as running until the client has taken the last message, or has gone.
+            // Move the guard into the stream, so that the request counts as running until the client has received the
+            // last message or has disconnected.
             let _inside = &inside;
             stream::iter(match part {
                 Ok(part) => off_worker(part.series.len() >= MANY_SERIES, || {
@@ -358,9 +359,9 @@ fn read_responses(part: RawPart) -> impl Iterator<Item = v1::ReadResponse> {
     })
 }
 
-/// Returns a stream with one message for each part. `put` stores a part in its message. The last message starts out as
-/// `last`, and the others start out empty. The request counts as running until the client has received all messages or
-/// has disconnected.
+/// Returns a stream with one message for each part. `put` stores a part in its message. The last message is initialized
+/// to `last`, and the other messages to their default. The request counts as running until the client has received all
+/// messages or has disconnected.
 pub(super) fn in_messages<M: Default + Send + 'static, P: 'static>(
     inside: Inside,
     mut last: M,
@@ -409,7 +410,7 @@ fn truncate<T>(values: &mut Vec<T>, limit: u64, warnings: &mut Vec<String>) {
     }
 }
 
-/// Returns how many results to ask for. One more than the limit shows whether the result is truncated.
+/// Returns how many results to ask for. That is one more than the limit, which shows whether the result is truncated.
 fn max_results(limit: u64) -> Option<usize> {
     let limit = usize::try_from(limit).ok().filter(|limit| *limit > 0);
     limit.map(|limit| limit.saturating_add(1))

@@ -1,4 +1,4 @@
-//! The codec of the services whose requests `ingest` decodes.
+//! The codec for the services whose requests are decoded by the crate `ingest`.
 
 use prost::bytes::{Buf as _, BufMut as _, Bytes};
 use tonic::Status;

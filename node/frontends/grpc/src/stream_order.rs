@@ -1,4 +1,5 @@
-//! Keeps the messages of a write stream in order where they share a series, and lets the others overlap.
+//! Keeps the messages of a write stream in order if they share a series. Messages without a common series may be stored
+//! concurrently.
 
 use std::collections::HashMap;
 
@@ -7,7 +8,8 @@ use quorate_ingest::{DecodeError, grpc};
 /// Tracks the last message that contained each series. Messages are numbered from 1.
 #[derive(Default)]
 pub(super) struct StreamOrder {
-    /// The number of the last message for each hash of labels. A collision only makes a message wait.
+    /// For each hash of labels, the number of the last message that contained the series. A hash collision is harmless,
+    /// because it only makes a message wait.
     last: HashMap<u64, u64>,
     messages: u64,
     /// When `last` reaches this size, the series of messages that were already answered are removed from it.
@@ -34,7 +36,7 @@ impl StreamOrder {
         let own = self.messages;
         let mut after = 0;
         let sequence = grpc::outline(message, |series| {
-            // A message with a malformed series is refused when it is decoded.
+            // Ignore a malformed series here. Its message is refused when it is decoded.
             let before = series
                 .hash_labels()
                 .ok()

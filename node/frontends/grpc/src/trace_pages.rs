@@ -7,7 +7,7 @@ use quorate_records_api::{SearchPosition, SpanPosition};
 use quorate_span::{Kind, Span, SpanId, TraceId};
 use quorate_traceql::SearchResult;
 
-/// Reads a token, which is empty or has two numbers.
+/// Parses a page token, which either is empty or has two numbers.
 fn numbers(token: &[u8]) -> Result<Option<(u64, u128)>, ApiError> {
     if token.is_empty() {
         return Ok(None);
@@ -46,7 +46,7 @@ pub(super) fn search_position(token: &[u8]) -> Result<Option<SearchPosition>, Ap
     Ok(numbers(token)?.map(|(time_ns, id)| (time_ns, TraceId(id))))
 }
 
-/// Builds the page for the result of a search for `limit` traces that began at the position `after`.
+/// Builds a page from the result of a search. The search asked for `limit` traces, and began at the position `after`.
 pub(super) fn id_page(
     mut result: SearchResult,
     limit: usize,

@@ -77,7 +77,7 @@ async fn write(frontend: &Frontend, request: Request<Bytes>) -> Result<Response<
     let sequence = grpc::outline(&message, |_| {}).map_err(ApiError::from)?;
     let outcome = store(frontend, caller, message, backfill).await?;
     match outcome.failure {
-        // The call fails if nothing is acknowledged. Otherwise the response says which parts are.
+        // The call fails only if no part was acknowledged. Otherwise the response says which parts were acknowledged.
         Some(error) if outcome.receipts.is_empty() => Err(Status::from(error)),
         _ => Ok(Response::new(response(sequence, outcome).encode_to_vec())),
     }

@@ -77,7 +77,7 @@ impl AlertsService {
         self.ask(request, change).await
     }
 
-    /// Streams a list, which is charged to the tenant until the client has taken it or has stalled.
+    /// Streams a list. Its memory is charged to the tenant until the client has received the list or has stalled.
     fn stream_list<T, I: prost::Message + 'static, M: Send + 'static>(
         &self,
         request: &Request<T>,
@@ -174,8 +174,8 @@ impl AlertsService {
             .ok_or_else(|| ApiError::new(ErrorCode::NotFound, none))
     }
 
-    /// Returns the matchers of a silence. A silence that is sent back as it was listed keeps its stored matchers, since
-    /// not every value can be written in the syntax of matchers.
+    /// Returns the matchers of a silence. If a client sends back the matchers exactly as they were listed, the stored
+    /// matchers are kept instead of being parsed, since the matcher syntax can't express every value.
     async fn matchers<T>(
         &self,
         request: &Request<T>,
@@ -514,7 +514,8 @@ impl Alerts for AlertsService {
             .into_iter()
             .map(|(name, text)| TemplateFile { name, text })
             .collect();
-        // If two templates have the same name, the one in the later file wins. Sorting makes that always the same one.
+        // If two templates have the same name, the template in the later file wins. Sorting the files makes that choice
+        // deterministic.
         templates.order_by(|a, b| a.name.cmp(&b.name));
         self.put_config(
             &request,

@@ -104,7 +104,8 @@ impl AlertsService {
                 rest.len()
             ),
         };
-        // The clients of this call see the groups of both languages, and their revisions cover both.
+        // Change the groups of both query languages, because the clients of this call see both, and their revisions
+        // cover both.
         let change = RulerRequest::ChangeRules(changes).in_languages(&Language::ALL);
         self.change(request, what, change).await.map(drop)
     }
@@ -161,8 +162,8 @@ impl AlertsService {
     }
 }
 
-/// Returns the languages whose stored groups are replaced by `groups`: those in `named`, or else those of the groups
-/// themselves. If both are empty, it is PromQL.
+/// Returns the query languages whose stored groups are replaced by `groups`. These are the languages in `named` or, if
+/// that is empty, the languages of `groups`. If both are empty, the result is PromQL.
 pub(super) fn replaced_languages<'a>(
     named: &[String],
     groups: impl IntoIterator<Item = &'a RuleGroup>,
@@ -220,7 +221,7 @@ fn describe(namespaces: &Namespaces, prune: bool) -> String {
 }
 
 fn change(mut namespaces: Namespaces, prune: bool) -> RulerRequest {
-    // A single namespace is sent in the form that a leader of the last release accepts too, so that this works during
+    // Send a single namespace in the form that a leader of the previous release accepts too, so that this works during
     // an upgrade.
     if !prune
         && namespaces.len() == 1
@@ -231,7 +232,7 @@ fn change(mut namespaces: Namespaces, prune: bool) -> RulerRequest {
     RulerRequest::ApplyRules { namespaces, prune }
 }
 
-/// The groups that differ, by namespace and name.
+/// Returns the groups that differ between `replaced` and `wanted`, by namespace and name.
 fn changes(replaced: &[&LoadedGroup], wanted: &Namespaces, with_lines: bool) -> Vec<RuleGroupChange> {
     let mut versions: BTreeMap<(&str, &str), [Option<&RuleGroup>; 2]> = BTreeMap::new();
     for old in replaced {

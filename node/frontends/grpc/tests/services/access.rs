@@ -179,7 +179,7 @@ impl Served {
 
 #[tokio::test]
 async fn each_method_lets_in_who_has_its_role_and_nobody_else() {
-    // Nodes are known by other means.
+    // Skip the internal services, which authenticate nodes by other means.
     for method in METHODS
         .iter()
         .filter(|path| !path.starts_with("/quorate.internal."))
@@ -196,7 +196,7 @@ async fn each_method_lets_in_who_has_its_role_and_nobody_else() {
         let is_write = matches!(needs, Scope(scope) if scope.starts_with("write"));
         let missing = (needs != Nothing).then_some("unauthenticated");
         assert_eq!(served.refusal(path, None).await.as_deref(), missing, "{path}");
-        // Senders keep their samples while somebody corrects the credential.
+        // A write gets a retryable error, so that senders keep their samples while somebody corrects the credential.
         let wrong = if is_write {
             Some("credential_refused")
         } else {

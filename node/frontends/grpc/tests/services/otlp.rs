@@ -13,7 +13,7 @@ pub(super) const EXPORT: &str = "/opentelemetry.proto.collector.metrics.v1.Metri
 pub(super) const EXPORT_SPANS: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 pub(super) const EXPORT_LINES: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
-/// Code and message of the response to a frame of gRPC.
+/// Sends a gRPC frame, and returns the code and the message of the response.
 async fn export(served: &Served, frame: &'static [u8]) -> (Code, Bytes) {
     call(served, EXPORT, frame.into()).await
 }
@@ -32,8 +32,8 @@ async fn call(served: &Served, path: &str, frame: Vec<u8>) -> (Code, Bytes) {
 
 #[tokio::test]
 async fn exporters_resend_exactly_what_could_still_be_stored() {
-    // These codes are on the specification's list of retryable ones. `ResourceExhausted` is on it only with details
-    // that Quorate doesn't send.
+    // These codes are on the specification's list of retryable codes. `ResourceExhausted` is retryable only with error
+    // details that Quorate doesn't send.
     let resends = |code| matches!(code, Code::Unavailable | Code::DeadlineExceeded);
     assert!(resends(export(&Served::starting().await, &[0; 5]).await.0));
     let served = Served::up().await;

@@ -1,4 +1,4 @@
-//! `GET /api/v1/features`: which parts of Prometheus's API and language are here.
+//! `GET /api/v1/features`: the parts of Prometheus's API and of PromQL that this node supports.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use quorate_promql::ast::{AggregateOp, BinaryOp};
 use quorate_promql::parse::functions::FUNCTIONS;
 use serde::Serialize;
 
-/// Prometheus lists these with the binary operators and the aggregations.
+/// The further operators that Prometheus lists together with the binary operators and the aggregations.
 const OTHER_OPERATORS: [&str; 3] = ["=~", "!~", "@"];
 
 #[derive(Serialize)]

@@ -18,7 +18,7 @@ use quorate_ruler_api::{
 use quorate_runtime::Permit;
 use tokio::time::Instant;
 
-/// How long a request for a list waits for the other lists of its tenant.
+/// How long a request for a list waits for a permit while its tenant's other list requests are running.
 const MAX_LIST_WAIT: Duration = Duration::from_secs(10);
 
 /// An admitted request for the ruler, with its body.
@@ -104,7 +104,7 @@ impl RulerCall {
         }
     }
 
-    /// Charges the body of a list to the tenant until it is sent.
+    /// Charges the memory of a list's response body to the tenant until the body is sent.
     pub(crate) fn charge_list(&self, app: &App, body: impl Into<Bytes>) -> Result<Bytes, ApiError> {
         app.metrics.responses().charge_body(&self.grant.tenant, body)
     }
@@ -121,8 +121,8 @@ impl RulerCall {
         self.send(app, request).await
     }
 
-    /// The newest record in the audit log that is about this tenant, and whose description (without the tenant)
-    /// satisfies `wanted`.
+    /// Returns the newest record in the audit log that is about this tenant and satisfies `wanted`. `wanted` gets the
+    /// record's description without the tenant.
     pub(crate) fn last_change(
         &self,
         app: &App,

@@ -1,4 +1,5 @@
-//! Mimir's and Loki's APIs of rules have the same form. Each of them sees the rule groups of one language.
+//! Mimir's and Loki's rule APIs have the same form, so they share their handlers. Each API sees only the rule groups of
+//! its own query language.
 
 use quorate_alerting::rules::Language;
 

@@ -19,7 +19,8 @@ pub(super) fn includes(params: &Params, name: &str) -> Result<bool, ApiError> {
     Ok(params.flag(name)?.unwrap_or(true))
 }
 
-/// The parameter `receiver`: a regular expression for the whole name, or the literal name, which is what links contain.
+/// The parameter `receiver`. It is either a regular expression that matches the whole name, or the literal name, as in
+/// links.
 pub(super) struct ReceiverPattern(Matcher);
 
 impl ReceiverPattern {
@@ -37,7 +38,7 @@ impl ReceiverPattern {
     }
 }
 
-/// The parameter `search`: a text to find, whatever its case and its quotes.
+/// The parameter `search`: a text to find, ignoring case and quotes.
 pub(super) struct Search(String);
 
 impl Search {

@@ -46,8 +46,8 @@ async fn groups<D: Dialect>(app: &App, call: &RulerCall) -> Result<Vec<LoadedGro
     }
 }
 
-/// Refuses Loki's parameter `labels`, which would return parts of groups. A client that got whole groups instead would
-/// act on the wrong rules.
+/// Refuses Loki's unsupported parameter `labels`, which selects some of the rules in each group. If it were ignored,
+/// the client would get whole groups, and act on the wrong rules.
 fn refuse_label_filter<D: Dialect>(call: &RulerCall) -> Result<(), ApiError> {
     if D::LANGUAGE == Language::LogQl && call.params()?.get("labels").is_some() {
         return Err(invalid(
@@ -110,7 +110,7 @@ pub(crate) async fn group<D: Dialect>(
         let found = groups
             .iter()
             .find(|group| group.namespace == namespace && group.group.name == name);
-        // Grafana recognises this exact error message, and concludes from it that rules can be changed here.
+        // Grafana recognises this exact error message, and concludes from it that this server supports changing rules.
         let found = found.ok_or_else(|| not_found("group does not exist"))?;
         let revision = group_revision(&found.group);
         let response = yaml(&app, &call, write_rule_group_in_blocks(&found.group))?;
@@ -120,7 +120,7 @@ pub(crate) async fn group<D: Dialect>(
     respond(shown.await)
 }
 
-/// Takes one group, or a whole rule file, which replaces the namespace.
+/// Stores either one group, or a whole rule file. A file replaces all groups of the namespace.
 pub(crate) async fn put<D: Dialect>(
     State(app): State<App>,
     Path(namespace): Path<String>,
@@ -207,7 +207,8 @@ async fn group_names<D: Dialect>(
     Ok(groups.iter().map(|loaded| loaded.group.name.clone()).collect())
 }
 
-/// Deletes one group, or all groups of a namespace. The groups are read only for the 404 and the audit log.
+/// Deletes one group, or all groups of a namespace. The groups are read first only to detect a 404 and to write the
+/// audit record.
 async fn delete<D: Dialect>(
     app: &App,
     namespace: String,

@@ -5,14 +5,14 @@ use quorate_attribute::Window;
 use quorate_http_server::params::{Params, invalid};
 use quorate_records_api::NS_PER_MS;
 
-/// A whole number with up to this many digits is read as seconds. A longer one is read as nanoseconds.
+/// The maximum number of digits of an integer timestamp in seconds. An integer with more digits is read as nanoseconds.
 pub(crate) const MAX_SECONDS_DIGITS: usize = 10;
 const DEFAULT_SINCE_MS: i64 = 3_600_000;
-/// A query without a step has about this many steps.
+/// The approximate number of steps of a query that gives no step.
 const DEFAULT_STEPS: i64 = 250;
 const MAX_STEPS: i64 = 11_000;
 
-/// A time in nanoseconds, if it is given. One before 1970 is 0, because no line is older.
+/// Returns a time parameter in nanoseconds, if it is given. A time before 1970 becomes 0, because no line is older.
 pub(crate) fn time_ns(params: &Params, name: &str) -> Result<Option<u64>, ApiError> {
     let Some(text) = params.get(name) else {
         return Ok(None);

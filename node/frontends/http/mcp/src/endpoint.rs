@@ -66,8 +66,9 @@ fn called_tool(body: &[u8]) -> Option<&'static str> {
     Some(tools::find(message.tool()?)?.name)
 }
 
-/// The response to a request that fails before its message is read. Clients show the message of a JSON-RPC error, and
-/// nothing of any other body. Its code is the HTTP status, which is outside of the range that JSON-RPC reserves.
+/// Returns the response to a request that fails before its message is read. The body is a JSON-RPC error, because
+/// clients show no other body. The error's code is the HTTP status, which is outside of the range that JSON-RPC
+/// reserves.
 fn refusal(headers: &HeaderMap, error: &ApiError) -> Response {
     let status = status_of(error);
     let rpc_error = RpcError {
@@ -243,7 +244,8 @@ impl Exchange<'_> {
                     )
                 })?;
                 let outcome = self.call(tool, request.param("arguments")).await;
-                // A failed tool has the status 200, which would hide it from the metrics.
+                // Count the status of the tool's error. The response to a failed tool call has the status 200, which
+                // would hide the failure from the metrics.
                 let status = outcome.as_ref().map_or_else(|error| error.code.http(), |_| 200);
                 counted = Some(CountedAs {
                     label: tool.label,

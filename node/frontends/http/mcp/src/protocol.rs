@@ -15,7 +15,7 @@ use crate::response::{
     UnsupportedRevision,
 };
 
-/// The revisions that are served, the newest first. All but the first begin with `initialize`.
+/// The revisions that are served, the newest first. In all except the newest, a client begins with `initialize`.
 pub(crate) const REVISIONS: [&str; 5] = [
     "2026-07-28",
     "2025-11-25",
@@ -23,13 +23,14 @@ pub(crate) const REVISIONS: [&str; 5] = [
     "2025-03-26",
     "2024-11-05",
 ];
-/// The longest id of a request, which its response repeats.
+/// The maximum length of a request's id. It is limited because the response repeats the id.
 pub(crate) const MAX_ID_BYTES: usize = 256;
 const VERSION_HEADER: &str = "MCP-Protocol-Version";
 const VERSION_KEY: &str = "io.modelcontextprotocol/protocolVersion";
 const CAPABILITIES_KEY: &str = "io.modelcontextprotocol/clientCapabilities";
 
-/// What clients pass to their model. It is a constant, so nothing that a tenant stores can get into it.
+/// The instructions that clients pass to their model. They are a constant, so that no data of a tenant can get into
+/// them.
 const INSTRUCTIONS: &str = "Quorate stores the metrics, logs, traces and alerts of one tenant. These tools only read. \
     To investigate a problem, begin with list_alerts, and call diagnose for an alert or a time. Look up names with \
     list_metrics and list_labels before you write a query, instead of guessing them. The error budgets of SLOs are \
@@ -49,7 +50,8 @@ pub(crate) enum Code {
     UnsupportedVersion = -32022,
 }
 
-/// A request that the protocol doesn't allow. The failure of a tool is a result instead, which the model gets to read.
+/// The error for a request that the protocol doesn't allow. The failure of a tool is not such an error: it is returned
+/// as a result, so that the model can read it.
 #[derive(Debug)]
 pub(crate) struct ProtocolError {
     pub(crate) status: StatusCode,
@@ -73,7 +75,8 @@ impl ProtocolError {
     }
 }
 
-/// Whether a request has a revision with batches. One without the header counts as 2025-03-26.
+/// Whether the protocol revision of a request allows batches. A request without the revision header counts as
+/// 2025-03-26.
 pub(crate) fn allows_batches(headers: &HeaderMap) -> bool {
     let revision = headers.get(VERSION_HEADER);
     revision.is_none_or(|revision| revision.as_bytes() < b"2025-06-18".as_slice())
@@ -135,7 +138,7 @@ pub(crate) enum Era {
 }
 
 impl Era {
-    /// The era of a request, if its revision is served and its headers agree with its body.
+    /// Returns the era of a request. Fails if its revision isn't served, or if its headers disagree with its body.
     pub(crate) fn of(headers: &HeaderMap, request: &Message) -> Result<Era, ProtocolError> {
         let meta = request.param("_meta");
         let in_body = meta[VERSION_KEY].as_str();
@@ -226,7 +229,8 @@ fn unsupported(revision: &str) -> ProtocolError {
     refusal
 }
 
-/// Returns the result of `initialize`. A client whose revision is unknown is offered the newest that has a handshake.
+/// Returns the result of `initialize`. If the client's revision is unknown, the client is offered the newest revision
+/// that has a handshake.
 pub(crate) fn initialized(request: &Message) -> MethodResult {
     let requested = request.param("protocolVersion").as_str();
     let known = REVISIONS[1..]

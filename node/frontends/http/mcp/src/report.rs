@@ -1,8 +1,8 @@
-//! The result of a tool: a JSON object of at most [`MAX_RESULT_BYTES`], which says what it has left out.
+//! The result of a tool: a JSON object of at most [`MAX_RESULT_BYTES`], which says what was left out of it.
 //!
-//! Everything that a tenant has stored passes through [`Report::field`] or [`Report::list`], which cut it and write it as
-//! JSON. They leave out the fields that are null or empty, and sort the others by name. The `notes` hold only Quorate's own
-//! sentences.
+//! All data of a tenant passes through [`Report::field`] or [`Report::list`], which truncate it and write it as JSON.
+//! These methods leave out the fields that are null or empty, and sort the other fields by name. The `notes` hold only
+//! Quorate's own sentences.
 
 use std::borrow::Cow;
 
@@ -43,7 +43,7 @@ const MAX_WARNINGS: usize = 5;
 pub(crate) struct List {
     name: &'static str,
     limit: usize,
-    /// How to get what is left out.
+    /// Advice for the model on how to get the items that were left out.
     advice: &'static str,
     /// Whether there may be more items than were read.
     is_open: bool,
@@ -185,7 +185,7 @@ impl Report {
         format!("{{{}}}", self.members.trim_end_matches(','))
     }
 
-    /// The JSON of a value, with the mildest cut that makes it fit.
+    /// Returns the JSON of a value, truncated at the mildest level that makes it fit.
     fn fit(&mut self, value: &Value, share_bytes: usize) -> String {
         let mut json = String::new();
         let mut is_cut = false;
@@ -208,7 +208,7 @@ impl Report {
     }
 }
 
-/// Shortens the texts, objects and arrays of a value, and leaves out the members that say nothing.
+/// Truncates the strings, objects and arrays of a value, and leaves out the members that are null or empty.
 struct Cut {
     text_bytes: usize,
     keys: usize,
@@ -264,7 +264,7 @@ fn is_nothing(value: &Value) -> bool {
         || value.as_object().is_some_and(Map::is_empty)
 }
 
-/// As much of a text as takes at most `max_bytes` in JSON.
+/// Returns the longest prefix of `text` that takes at most `max_bytes` in JSON.
 fn start_of(text: &str, max_bytes: usize) -> &str {
     let mut bytes = 0;
     let end = text.char_indices().find(|(_, sign)| {
@@ -305,7 +305,7 @@ pub(crate) fn time(time_ms: i64) -> String {
     show_time_ms(time_ms)
 }
 
-/// The millisecond of a span's or a line's time.
+/// Formats the time of a span or a line, with millisecond precision.
 pub(crate) fn time_of_ns(time_ns: u64) -> String {
     time((time_ns / NS_PER_MS) as i64)
 }

@@ -111,7 +111,7 @@ pub(crate) struct ModernFields {
 
 impl ModernFields {
     pub(crate) fn new(result: &MethodResult) -> ModernFields {
-        // Clients may cache a result that is the same for all of them.
+        // Clients may cache a result if it is the same for all clients.
         let is_cacheable = matches!(
             result,
             MethodResult::Discover { .. } | MethodResult::ListTools { .. }

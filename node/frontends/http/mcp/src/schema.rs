@@ -1,7 +1,8 @@
-//! The input schema of a tool. It is derived from the struct of its arguments, and each call is checked against it.
+//! The input schema of a tool. It is derived from the struct of the tool's arguments, and each call is checked against
+//! it.
 //!
-//! Arguments are strings and whole numbers. A schema has no union with `null`, no `$ref` and no `format`, because some
-//! providers of models refuse a whole conversation over these, and some clients then send all values as strings.
+//! Arguments are strings and integers. A schema has no union with `null`, no `$ref` and no `format`. If a schema uses
+//! these, some model providers refuse the whole conversation, and some clients send all values as strings.
 
 use std::collections::BTreeMap;
 
@@ -69,8 +70,8 @@ impl InputSchema {
         }
     }
 
-    /// The arguments in the types of the schema. Models send `null` or an empty string for what they mean to leave out, so
-    /// these count as absent.
+    /// Checks the arguments, and returns them converted to the types of the schema. `null` and empty strings count as
+    /// absent, because models send them for arguments that they mean to leave out.
     pub(crate) fn check(&self, arguments: &Value) -> Result<Value, ApiError> {
         let refuse = |what: String| {
             let known = Vec::from_iter(self.properties.keys().map(String::as_str)).join(", ");

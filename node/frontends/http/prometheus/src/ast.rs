@@ -135,7 +135,7 @@ enum DurationNode {
     },
 }
 
-/// Converts an expression to its JSON tree. The recursion is as deep as the tree is high.
+/// Converts an expression to its JSON tree. The depth of the recursion equals the height of the tree.
 pub(super) fn translate(expr: &Expr) -> Node<'_> {
     match expr {
         Expr::Number(node) => Node::NumberLiteral {
@@ -286,7 +286,8 @@ fn duration_node(expr: &DurationExpr) -> Box<DurationNode> {
         DurationExpr::MinOf { lhs, rhs, .. } => operation("min_of", Some(lhs), Some(rhs)),
         DurationExpr::MaxOf { lhs, rhs, .. } => operation("max_of", Some(lhs), Some(rhs)),
         DurationExpr::Paren { expr, .. } => {
-            // Prometheus's numbers have no flag for parentheses, so a number becomes the operand of a plus sign.
+            // Prometheus's number nodes have no flag for parentheses. So a number in parentheses is wrapped in a unary
+            // plus, which carries the flag.
             let mut inner = match **expr {
                 DurationExpr::Number(_) => operation("+", None, Some(expr)),
                 _ => duration_node(expr),

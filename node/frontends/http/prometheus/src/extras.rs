@@ -54,7 +54,7 @@ pub(super) async fn metadata(State(app): State<App>, request: Request) -> Respon
         number(&params, "limit_per_metric")?;
         let wanted = MetadataParams {
             family: params.get("metric").map(str::to_owned),
-            // Below 0 there is no limit, as in Prometheus.
+            // A negative value means no limit, as in Prometheus.
             max_results: limit.and_then(|limit| usize::try_from(limit).ok()),
             read: params.read_options()?,
         };

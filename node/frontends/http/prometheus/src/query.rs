@@ -20,13 +20,13 @@ use quorate_proto::ErrorCode;
 use serde::Serialize;
 
 const TRUNCATED: &str = "results truncated due to limit";
-/// Response header: `limit` has cut the result, and the last warning says so.
+/// The response header that says that `limit` has truncated the result. The last warning says so too.
 const TRUNCATED_HEADER: &str = "quorate-truncated";
 /// Response header: the read level that the response has.
 const LEVEL_HEADER: &str = "quorate-read-level";
 /// Response header: what was read of each shard, as JSON.
 const REPORT_HEADER: &str = "quorate-read-report";
-/// Longest [`REPORT_HEADER`]; proxies commonly refuse more than 8 KiB of headers.
+/// The maximum length of [`REPORT_HEADER`]. Proxies commonly refuse more than 8 KiB of headers.
 const MAX_REPORT_BYTES: usize = 4 << 10;
 
 /// A finished query, ready to be written.
@@ -245,8 +245,9 @@ where
     }
 }
 
-/// Reads the parameters of a request for series or labels, and how many results to return. `explain` adapts the error
-/// for an invalid selector, because Prometheus names the parameter in that error only when series are requested.
+/// Reads the parameters of a request for series or labels, including the number of results to return. `explain` adapts
+/// the error for an invalid selector, because Prometheus names the parameter in that error only in a request for
+/// series.
 async fn meta_params(
     QueryCall { caller, params, .. }: &QueryCall,
     explain: impl Fn(ApiError) -> ApiError,

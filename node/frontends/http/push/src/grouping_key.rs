@@ -43,7 +43,8 @@ fn parse(path: &str) -> Result<GroupingKey, ApiError> {
         if name == "job" && value.is_empty() {
             return Err(invalid("the job needs a name"));
         }
-        // As in the Pushgateway: the first job counts, and the last of any other label.
+        // As in the Pushgateway, the first value wins for a repeated `job`, and the last value wins for any other
+        // repeated label.
         if name != "job" || key.is_empty() {
             key.insert(name.into(), value);
         }

@@ -24,7 +24,7 @@ use super::headers::encoding;
 use super::receiver::parameters;
 
 pub(crate) async fn change(State(app): State<App>, request: Request) -> Response {
-    // Clients treat no other status as a success, not even 204.
+    // Clients accept only these exact statuses as a success, and not even 204.
     let done = match *request.method() {
         Method::DELETE => StatusCode::ACCEPTED,
         _ => StatusCode::OK,
@@ -70,7 +70,8 @@ async fn receive(app: &App, request: Request) -> Result<WriteReport, ApiError> {
     apis.pushgateway.change(&caller, key, Some(push)).await
 }
 
-/// The format is text unless the header names another one, because curl labels any body as a form.
+/// Returns the format of the body. It is the text format unless the content type names another exposition format,
+/// because curl labels any body as a form by default.
 fn exposition_format(head: &Parts) -> ExpositionFormat {
     let media = head
         .headers
@@ -110,7 +111,8 @@ pub(crate) struct ShownGroup<'a> {
     families: BTreeMap<&'a str, Family>,
 }
 
-/// The fields of [`ShownGroup`]. A pushed family with such a name is not shown, because its key would occur twice.
+/// The names of the fields of [`ShownGroup`]. A pushed family with one of these names is not shown, because its key
+/// would occur twice.
 const GROUP_FIELDS: [&str; 4] = [
     "labels",
     "last_push_successful",

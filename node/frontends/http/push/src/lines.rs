@@ -16,7 +16,7 @@ use super::headers::{by_content_type, encoding, media_type};
 use super::replies::{Dialect, Reply};
 use super::{records, write};
 
-/// As in Loki, every content type but JSON's means protobuf.
+/// As in Loki, every content type other than JSON means protobuf.
 pub(crate) async fn loki(State(app): State<App>, mut request: Request) -> Response {
     let format = match &*media_type(request.headers()) {
         "application/json" => LineFormat::LokiJson,

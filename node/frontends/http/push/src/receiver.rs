@@ -98,7 +98,7 @@ struct Push<'a> {
     format: Format,
     dialect: Dialect,
     encoding: Option<Encoding>,
-    /// Whether one wrong line keeps the whole request from being stored.
+    /// Whether one invalid line causes the whole request to be rejected.
     is_all_or_nothing: bool,
     parameters: &'a [(String, String)],
     body_outcome: &'a mut BodyOutcome,
@@ -111,7 +111,7 @@ struct BodyOutcome {
     wrong_line: Option<WrongLine>,
 }
 
-/// Fails for the first line that can't be read, or else the first series with wrong labels.
+/// Fails at the first line that can't be parsed. If all lines parse, fails at the first series with invalid labels.
 fn check_all(batch: &Batch, limits: &DecodeLimits) -> Result<(), ApiError> {
     let mut canonical = Vec::new();
     let unreadable = batch.refused().first().map(|refused| refused.first.clone());
@@ -153,8 +153,8 @@ impl Decoder for Push<'_> {
             naming: &self.app.limits.naming,
             parameters: self.parameters,
         };
-        // The intake knows only the compressed size, so a body that is large once unpacked is moved off the worker
-        // here.
+        // Decode a large body off the async worker. The intake can't decide that, because it knows only the compressed
+        // size.
         let is_large = body.len() >= LARGE_BODY_BYTES;
         let decoded = off_worker(is_large, || self.format.decode(body, &context, batch))?;
         self.body_outcome.decoded = decoded;

@@ -30,7 +30,8 @@ pub(super) async fn read<F>(
     let budget = app.metrics.span_bytes_in_flight();
     let (body, charge) = body::read_charged(&head.headers, body, app.limits.write_body, budget).await?;
     let max_decompressed_bytes = apis.write.decode_limits(&tenant).max_decompressed_bytes;
-    // As for samples, the time that a slow uplink takes doesn't count for the write.
+    // The deadline starts after the body is read, as for samples, so that a slow uplink doesn't use up the write's
+    // timeout.
     let deadline = Instant::now() + app.limits.write_timeout;
     let request = records::Request {
         caller: Caller { tenant, deadline },

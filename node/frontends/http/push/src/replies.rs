@@ -1,5 +1,5 @@
-//! The responses of each write protocol. Anything that a retry may still store gets a 503 with `Retry-After`, the only
-//! status after which the senders of all protocols retry (ACK-5).
+//! The responses of each write protocol. A request that a retry may still store gets a 503 with `Retry-After`. That is
+//! the only status after which the senders of all protocols retry (ACK-5).
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -13,7 +13,8 @@ use serde::Serialize;
 
 use super::error_bodies::{CodedError, DatadogErrors, ErrorMessage, Influx3Error, LineError, OpenTsdbError};
 
-/// The version of InfluxDB that has both APIs for writing. Clients look for the header.
+/// The header with the reported version of InfluxDB, which clients look for. This version has the write APIs of both
+/// InfluxDB 1 and 2.
 pub(super) const INFLUX_VERSION: (&str, &str) = ("x-influxdb-version", "1.8.10");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -306,7 +306,7 @@ fn of_agents() -> Vec<Route> {
             ),
             optional("details", Text, "The same as `summary`."),
         ]),
-        // Version 1 needs the prefix: `/api/v1/series` is Prometheus's.
+        // Version 1 of Datadog's API needs the prefix, because `/api/v1/series` belongs to Prometheus's API.
         receiver(
             "/datadog/api/v1/series",
             Format::DatadogJson,

@@ -23,8 +23,8 @@ pub(super) trait Decoder {
         true
     }
 
-    /// Reads the body, compressed as it came, into a batch. Other memory that this takes is added to `charge`.
-    /// Returns `None` if the protocol never skips values.
+    /// Decodes the body, which is still compressed, into a batch. Any additional memory that decoding takes is added to
+    /// `charge`. Returns `None` if the protocol never skips values.
     fn decode(
         &mut self,
         body: &[u8],
@@ -34,9 +34,9 @@ pub(super) trait Decoder {
     ) -> Result<Option<Decoded>, ApiError>;
 }
 
-/// Stores the samples of a request. `decoder` is chosen by its headers. `Ok` means that every sample is resolved:
-/// stored, already present or refused for good. Whatever a retry could still change is an `Err` with a retryable code,
-/// and resending is harmless.
+/// Stores the samples of a request. The caller chooses `decoder` by the request's headers. `Ok` means that every sample
+/// is resolved: stored, already present or permanently refused. If a retry could still change the outcome, the result
+/// is an `Err` with a retryable code, and resending is harmless.
 pub(super) async fn receive(
     app: &App,
     decoder: Result<impl Decoder, ApiError>,
@@ -64,7 +64,8 @@ pub(super) async fn receive(
         app.metrics.bytes_in_flight(),
     )
     .await?;
-    // The time that a slow uplink takes doesn't count for the write. Otherwise its samples would never get through.
+    // The deadline starts after the body is read. Otherwise a slow uplink would use up the write's timeout, and its
+    // samples would never get through.
     let deadline = Instant::now() + app.limits.write_timeout;
     let caller = Caller { tenant, deadline };
     let request = quorate_intake::Request {
@@ -110,7 +111,7 @@ pub(super) async fn in_time<T>(
         })?
 }
 
-/// The value of a parameter of the URL that is `true` or `false`, if it is there.
+/// Returns the value of a boolean parameter of the URL, or `None` if it is missing.
 pub(super) fn switch(head: &Parts, name: &str) -> Result<Option<bool>, ApiError> {
     let given = form_urlencoded::parse(long_uri::query(head)).find(|(given, _)| given == name);
     let parsed = given.map(|(_, value)| {

@@ -21,7 +21,7 @@ pub const PAGE_HEADER: &str = "quorate-page";
 
 /// Admits a request if it has the role that its route needs.
 pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> Result<Grant, ApiError> {
-    // Browsers ask with `OPTIONS` what they may send, before they send credentials.
+    // A CORS preflight needs no role, because browsers send it without credentials.
     let is_preflight = request.method() == Method::OPTIONS;
     if is_preflight {
         need = Need::Nothing;
@@ -54,14 +54,14 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
     }
     let grant = access.admit(need, &presented)?;
     let changes = matches!(need, Need::Tenant(role) | Need::Cluster(role) if role != Role::Read);
-    // A proxy may send another `Host` than the browser did.
+    // Compare the origin with the external URL too, because a proxy may send a different `Host` than the browser did.
     let origin = headers.get(ORIGIN);
     let is_own = origin.is_some_and(|origin| app.limits.proxy.is_own(origin.as_bytes()));
     if is_own || request.extensions().get::<OfWriteOrigin>().is_some() {
         return Ok(grant);
     }
-    // Any page can make a browser send a request. The browser adds certificates and passwords by itself, and may reach
-    // nodes that the page's owner can't.
+    // Protect against cross-site request forgery. Any page can make a browser send a request. The browser adds
+    // certificates and passwords by itself, and may reach nodes that the page's owner can't reach.
     let why = if changes && is_of_foreign_page(headers) {
         "a page of another site may not change anything here, except that those of http_write_origin may send OTLP \
          and Zipkin's spans"
@@ -75,8 +75,8 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
     Err(ApiError::new(ErrorCode::Forbidden, why))
 }
 
-/// Checks that the request that has opened a WebSocket would still be admitted, since its credential may have expired
-/// or been revoked.
+/// Checks that the request which opened a WebSocket would still be admitted. Its credential may have expired or been
+/// revoked since then.
 pub async fn admit_again(app: &App, need: Need, head: &Parts) -> Result<(), ApiError> {
     let mut extensions = head.extensions.clone();
     extensions.remove::<WebLogin>();
@@ -117,9 +117,9 @@ pub fn check_websocket_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
     Err(ApiError::new(ErrorCode::Forbidden, why))
 }
 
-/// Refuses a web page unless its origin is explicitly allowed. This is stricter than for other routes, which any page
-/// may read with the default `http_cors_origin`. Comparing the origin with `Host` would prove nothing, because the two
-/// are equal under DNS rebinding.
+/// Refuses a request from a web page unless the page's origin is explicitly allowed. This is stricter than the check
+/// for other routes, which any page may read with the default `http_cors_origin`. Comparing the origin with `Host`
+/// would prove nothing, because the two are equal under DNS rebinding.
 pub fn check_listed_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
     let Some(origin) = head.headers.get(ORIGIN) else {
         return Ok(());
@@ -148,7 +148,7 @@ fn may_be_rebound(headers: &HeaderMap) -> bool {
     !is_address && host.rsplit('.').next() != Some("localhost")
 }
 
-/// Whether a page that this node didn't serve made a browser send the request.
+/// Whether a browser sent the request on behalf of a page that this node didn't serve.
 fn is_of_foreign_page(headers: &HeaderMap) -> bool {
     if headers.contains_key(PAGE_HEADER) {
         return false;
@@ -177,7 +177,8 @@ pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> R
         _ => response::failure(error),
     };
     if error.code == ErrorCode::Unauthenticated {
-        // The web UI asks for credentials itself. With `Basic`, the browser would show its own dialog first.
+        // Don't offer `Basic` to the web UI. It asks for credentials itself, and the browser would show its own dialog
+        // first.
         let headers = response.headers_mut();
         if !head.headers.contains_key(PAGE_HEADER) {
             let basic = HeaderValue::from_static("Basic realm=\"quorate\", charset=\"UTF-8\"");

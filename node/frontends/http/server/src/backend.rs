@@ -1,6 +1,6 @@
-//! The backend of the frontends: nothing while the node starts, then the core, then nothing again while it stops. The
-//! core is the part of the node that provides `Apis`. Frontends listen the whole time, so that readiness can be probed
-//! and senders get a `Retry-After` instead of a closed port.
+//! The backend of the frontends. It holds the *core*, which is the part of the node that provides `Apis`, and has no
+//! core while the node starts or stops. Frontends listen the whole time, so that readiness can be probed and senders
+//! get a `Retry-After` instead of a closed port.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 /// How long clients are asked to wait for a node that starts or stops, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
-/// The reason why a node that was ready is no longer, after its cluster has lost the quorum.
+/// The reason that a node gives for being unready when all shards have lost their quorum.
 pub const NO_QUORUM: &str = "no shard has a leader that is followed by a majority";
 /// The reason why a node isn't ready if only some shards have lost their quorum. Their ids follow.
 pub const SHARDS_WITHOUT_QUORUM: &str = "these shards have no leader that is followed by a majority";
@@ -43,7 +43,7 @@ impl Backend {
         })
     }
 
-    /// Opens the frontends to the core. Only the first call counts.
+    /// Gives the frontends access to the core. Only the first call has an effect.
     pub fn open(&self, apis: Apis) {
         if self.apis.set(apis).is_err() {
             tracing::warn!("the backend was opened twice");

@@ -1,4 +1,4 @@
-//! Request bodies, read within bounds of size and time; response bodies, written in pieces.
+//! Reads request bodies within limits of size and time, and writes response bodies in pieces.
 
 use std::io::{ErrorKind, Write};
 use std::time::Duration;
@@ -22,7 +22,7 @@ const MIN_GZIP_BYTES: usize = 1_024;
 const DRAIN_BYTES: usize = 1 << 20;
 /// How long the body of a refused request is read at most.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// A body that keeps coming at this pace or faster has all the time it needs.
+/// The minimum transfer rate of a body. A body that keeps arriving at least this fast never times out.
 const MIN_BYTES_PER_SECOND: u64 = 1 << 10;
 
 /// Bounds of one request body.
@@ -135,10 +135,11 @@ fn too_large(limits: BodyLimits, found: u64) -> ApiError {
     )
 }
 
-/// Reads and throws away the body of a request that is refused unread, within bounds.
+/// Reads and discards the body of a request that was refused before its body was read. The size and the time are
+/// limited.
 pub async fn refuse(headers: &HeaderMap, mut body: Body) {
     if headers.contains_key(EXPECT) {
-        // The client waits for `100 Continue` before it sends the body.
+        // There is nothing to discard, because the client waits for `100 Continue` before it sends the body.
         return;
     }
     let drain = async {
@@ -173,8 +174,8 @@ pub fn takes_gzip(headers: &HeaderMap) -> bool {
         })
 }
 
-/// Returns a body made of `pieces`, each produced when the client has received the one before, and whether it is
-/// compressed. It is compressed if `gzip` is set, unless it is small.
+/// Returns a body made of `pieces`, and whether that body is compressed. Each piece is produced only when the client
+/// has received the previous one. The body is compressed if `gzip` is set, unless it is small.
 pub fn write<P>(pieces: impl Iterator<Item = P> + Send + 'static, gzip: bool) -> (Body, bool)
 where
     P: AsRef<[u8]> + Into<Bytes> + Send + 'static,

@@ -34,11 +34,11 @@ impl Sender {
     }
 
     pub(crate) fn adapt(self, response: &mut Response) {
-        // Without this header, clients report an unknown product instead of the response.
+        // Without this header, clients ignore the response, and report that the server is an unknown product.
         let product = HeaderValue::from_static("Elasticsearch");
         response.headers_mut().insert("x-elastic-product", product);
-        // rsyslog ignores the status, and removes the lines from its queue after any complete response. So the response
-        // is broken off.
+        // Abort the response, because rsyslog ignores the status, and removes the lines from its queue after any
+        // complete response.
         if self == Sender::Rsyslog && response.status() == StatusCode::SERVICE_UNAVAILABLE {
             let failure = async {
                 tokio::time::sleep(RSYSLOG_PAUSE).await;

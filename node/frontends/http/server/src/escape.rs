@@ -7,7 +7,7 @@ use std::fmt::Write;
 /// How such names are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Escaping {
-    /// As they are, in quotes.
+    /// Names are written unchanged, in quotes.
     None,
     /// `a.b` is `a_b`.
     Underscores,
@@ -76,8 +76,8 @@ fn is_plain_at(character: char, at: usize, colons: bool) -> bool {
         || (character.is_ascii_digit() && at > 0)
 }
 
-/// Undoes Prometheus's value-encoding escaping (`U__http_2e_status` is `http.status`). A name that
-/// isn't escaped, or not correctly, is returned as it is.
+/// Undoes Prometheus's value-encoding escaping (`U__http_2e_status` is `http.status`). A name that isn't escaped, or is
+/// escaped incorrectly, is returned unchanged.
 pub fn unescape_label_name(name: &str) -> String {
     name.strip_prefix("U__")
         .and_then(unescape)
@@ -149,7 +149,7 @@ mod tests {
             ("U__a__b", "a_b"),
             ("U___1F600_", "\u{1F600}"),
             ("U__label_20_with_20_space", "label with space"),
-            // Not escaped correctly: taken as they are.
+            // Names that are escaped incorrectly stay unchanged.
             ("U__a_", "U__a_"),
             ("U__a_zz_", "U__a_zz_"),
             ("U__a_d800_", "U__a_d800_"),

@@ -10,14 +10,16 @@ use quorate_api::Need;
 use crate::admission;
 use crate::app::App;
 
-/// The response to an `OPTIONS` request; the headers are added for every response.
+/// Returns the response to an `OPTIONS` request. It has no CORS headers yet, because those are added to every response
+/// later.
 fn preflight() -> Response {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NO_CONTENT;
     response
 }
 
-/// The 404 of an unknown path. It is plain text and begins as in Prometheus, because clients look for that.
+/// Returns the 404 for an unknown path. It is plain text and begins with the same words as in Prometheus, because
+/// clients look for those words.
 pub(super) async fn not_found(State(app): State<App>, mut request: Request) -> Response {
     if request.method() == Method::OPTIONS && request.uri().path().starts_with("/api/v1/") {
         return preflight();

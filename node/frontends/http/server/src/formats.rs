@@ -11,7 +11,7 @@ use super::escape::Escaping;
 pub enum Format {
     /// Prometheus's text.
     Text,
-    /// OpenMetrics 1.0. What is written here is the same in both versions of OpenMetrics.
+    /// OpenMetrics 1.0. The output of this crate is the same for both versions of OpenMetrics.
     OpenMetrics1,
     /// OpenMetrics 0.0.1.
     OpenMetrics0,
@@ -66,8 +66,8 @@ pub struct Representation {
 }
 
 impl Representation {
-    /// Chooses the client's most preferred format among `formats`, or else text. Names are escaped with underscores
-    /// unless the client says that it reads other names.
+    /// Chooses the format among `formats` that the client prefers most, or the text format if it accepts none of them.
+    /// Names are escaped with underscores unless the client asks for another escaping.
     pub fn of(headers: &HeaderMap, formats: &[Format]) -> Representation {
         let values = headers.get_all(ACCEPT).iter();
         let mut offers: Vec<(f32, &str)> = values
@@ -173,7 +173,7 @@ mod tests {
         assert_eq!(escaping("text/plain; escaping=dots"), Escaping::Dots);
         assert_eq!(escaping("text/plain; escaping=values"), Escaping::Values);
         assert_eq!(escaping("text/plain; escaping=other"), Escaping::Underscores);
-        // The client's preference counts even if its format isn't offered.
+        // The client's preferred escaping counts even if it comes with a format that isn't offered.
         assert_eq!(
             escaping("application/openmetrics-text;escaping=allow-utf-8,text/plain;q=0.5"),
             Escaping::None

@@ -14,7 +14,7 @@ use quorate_api::ApiError;
 use quorate_http_server::response::{status_of, with_error_code};
 use quorate_proto::ErrorCode;
 
-/// A body of this size takes a millisecond or more to read.
+/// The size above which a text is parsed off the async worker, because parsing it takes a millisecond or more.
 const SLOW_TO_PARSE_BYTES: usize = 64 << 10;
 
 /// Responds with JSON as Alertmanager does.

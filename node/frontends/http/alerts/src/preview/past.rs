@@ -1,4 +1,4 @@
-//! Evaluates rules over stored data. Their queries count as a client's, so the tenant's limits apply.
+//! Evaluates rules over stored data. Their queries count as a client's queries, so the tenant's limits apply.
 
 use std::time::{Duration, Instant};
 
@@ -18,11 +18,11 @@ use quorate_series::{Labels, show_time_ms};
 const MAX_RESULTS: usize = 2_000_000;
 /// The maximum number of alerts in a preview, and the maximum size of all their labels in bytes.
 const MAX_ALERTS: (usize, usize) = (50_000, 32 << 20);
-/// The time range is evaluated in pieces. These are the targeted number of results and the maximum number of ticks per
-/// piece.
+/// The time range is evaluated in pieces. The first value is the target number of results per piece, and the second is
+/// the maximum number of evaluation times (*ticks*) per piece.
 const PIECE: (usize, i64) = (100_000, 2_000);
 const MAX_WARNINGS: usize = 10;
-/// How long a preview computes before it checks whether its client is still there.
+/// How long a preview computes before it checks whether its client is still connected.
 const SLICE: Duration = Duration::from_millis(20);
 
 /// Repeats `step` for a short time. Returns `false` once `step` has returned `false`, and `true` if the time ran out
@@ -37,7 +37,7 @@ pub(super) fn for_a_slice(mut step: impl FnMut() -> bool) -> bool {
     false
 }
 
-/// Times of evaluations. There is at least one.
+/// Evenly spaced evaluation times, called *ticks*. There is at least one tick.
 #[derive(Clone, Copy)]
 pub(super) struct Ticks {
     pub(super) first_ms: i64,

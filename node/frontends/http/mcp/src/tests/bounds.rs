@@ -1,4 +1,4 @@
-//! Large data gives small results, which keep what matters and say what they lack.
+//! Checks that large data gives small results, which keep what matters and say what was left out.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ fn labels(name: &str, nth: usize) -> Labels {
     Labels::from_pairs([("alertname", name.to_owned()), ("instance", nth.to_string())]).unwrap()
 }
 
-/// A day with a value for each minute that has one.
+/// Returns a series that covers one day, with a sample at each minute for which `value` returns a value.
 fn day(nth: usize, value: impl Fn(i64) -> Option<f64>) -> MatrixSeries {
     let points = (0..=1_440).filter_map(|minute| Some((DAY_START_MS + minute * 60_000, value(minute)?)));
     let (timestamps_ms, values) = points.unzip();

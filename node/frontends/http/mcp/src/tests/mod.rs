@@ -120,7 +120,7 @@ impl Node {
         self.outcome(name, arguments, true).await
     }
 
-    /// What the fake was asked last.
+    /// Returns the last request that the fake node has received.
     fn asked(&self) -> String {
         self.fake.asked.lock().last().cloned().unwrap_or_default()
     }

@@ -192,7 +192,8 @@ async fn only_listed_pages_may_call() {
         (&listing, "https://chat.example", 200),
         (&listing, "http://localhost:6274", 403),
     ] {
-        // To a browser, a page whose name was pointed at the node is of the same origin.
+        // These are the headers of a DNS rebinding attack. The page's host name points at the node, so the browser
+        // treats the request as same-origin.
         let headers = [
             ("origin", origin),
             ("host", "rebound.example:7400"),

@@ -12,7 +12,7 @@ const REFERENCE: &str = include_str!("../../../../../../docs/reference/mcp.md");
 #[tokio::test]
 async fn schemas_are_plain_and_the_reference_has_their_arguments_and_bounds() {
     let listed = node().post(&[], request("tools/list", json!({}))).await.body;
-    // The list of tools costs tokens in every conversation.
+    // The list of tools must stay short, because it costs tokens in every conversation.
     assert!(
         listed.to_string().len() < 18 << 10,
         "{}",

@@ -26,7 +26,7 @@ use crate::schema::InputSchema;
 
 /// The arguments of a tool, and what it does with them.
 trait Arguments: DeserializeOwned + JsonSchema + Send + 'static {
-    /// How to correct a call that was refused for its arguments.
+    /// Advice on how to correct a call that was refused because of its arguments.
     const ADVICE: &'static str;
 
     fn run(self, call: &Call) -> impl Future<Output = Result<Report, ApiError>> + Send;

@@ -50,7 +50,8 @@ fn write(wanted: Representation, families: Vec<Vec<u8>>, gzip: bool) -> Response
     response
 }
 
-/// The newest sample of each series that has one within the lookback and is not stale.
+/// Returns the newest sample of each selected series. A series is left out if it has no sample within the lookback, or
+/// is stale.
 async fn latest(app: &App, request: Request) -> Result<Vec<Newest>, ApiError> {
     let (call, _) = query_call::read_call(app, request).await?;
     let matchers = parse_matches(&call.caller.tenant, call.params.all("match[]")).await?;

@@ -36,7 +36,8 @@ pub(super) fn name_of(labels: &Labels) -> &str {
     labels.get("__name__").unwrap_or_default()
 }
 
-/// The upper bounds of a histogram with custom buckets, each with the count up to it. The last bound, infinity, is left out.
+/// Returns the upper bounds of a histogram with custom buckets, each with its cumulative count. The last bound,
+/// infinity, is left out.
 pub(super) fn classic_buckets(histogram: &Histogram) -> Vec<(f64, f64)> {
     let mut buckets = histogram.positive().peekable();
     let mut count = 0.0;

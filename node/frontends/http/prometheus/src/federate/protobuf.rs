@@ -88,7 +88,7 @@ struct BucketSpan {
 }
 
 /// Returns one message for each run of series with the same name and type. A name whose series differ in type appears
-/// several times. Prometheus writes it that way too, and can read it.
+/// several times. Prometheus writes such series in the same way, and can read them.
 pub(super) fn families(series: &[Newest], escaping: Escaping) -> Vec<Vec<u8>> {
     series
         .chunk_by(|a, b| (name_of(&a.labels), kind(a)) == (name_of(&b.labels), kind(b)))

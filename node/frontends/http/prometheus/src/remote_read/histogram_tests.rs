@@ -8,7 +8,8 @@ use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 use quorate_tsdb_chunks::decode::histogram::decode as decode_histogram_chunk;
 use quorate_tsdb_chunks::encode::histogram::{chunk_length, encode};
 
-/// Every chunk read back: times and histograms.
+/// Encodes the histograms as chunks and decodes them again. Returns the decoded times and histograms, and the number of
+/// chunks.
 fn read_back(all: &[(i64, Arc<Histogram>)]) -> (Vec<(i64, Histogram)>, usize) {
     let mut found = Vec::new();
     let mut at = 0;

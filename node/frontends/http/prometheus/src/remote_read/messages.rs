@@ -38,7 +38,7 @@ pub(super) struct LabelMatcher {
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ReadResponse {
-    /// In the order of the queries.
+    /// The results, in the order of the queries.
     #[prost(message, repeated, tag = "1")]
     pub(super) results: Vec<QueryResult>,
 }

@@ -1,5 +1,5 @@
-//! `POST /api/v1/read`: Prometheus remote read, as samples or as a stream of chunks. Native histograms are float
-//! histograms in both, because that is what is stored.
+//! `POST /api/v1/read`: Prometheus remote read, as samples or as a stream of chunks. Both forms return native
+//! histograms as float histograms, because they are stored that way.
 
 #[cfg(test)]
 mod histogram_tests;
@@ -181,7 +181,8 @@ fn samples(results: Vec<Vec<RawSeries>>) -> Result<Response, ApiError> {
     Ok(response)
 }
 
-/// Frames of chunks, each made when the client has taken the one before. A frame holds chunks of one series.
+/// Responds with a stream of frames. Each frame holds chunks of one series, and is built only when the client has
+/// received the previous frame.
 fn streamed(results: Vec<Vec<RawSeries>>) -> Response {
     let frames = results.into_iter().enumerate().flat_map(|(index, all)| {
         all.into_iter()
@@ -220,7 +221,7 @@ fn frames(series: RawSeries, query_index: i64) -> impl Iterator<Item = Vec<u8>> 
 }
 
 /// Encodes the chunk that begins with the sample `at`. `histograms` is the number of histograms before that sample.
-/// Both are advanced past the chunk.
+/// Both counters are advanced past the chunk.
 fn next_chunk(samples: &SampleColumns, at: &mut usize, histograms: &mut usize) -> Chunk {
     let left = samples.histograms.get(*histograms..).unwrap_or_default();
     let next_histogram = left.first().map_or(samples.len(), |(index, _)| *index);

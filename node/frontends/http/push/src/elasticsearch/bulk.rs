@@ -22,14 +22,14 @@ use quorate_runtime::Encoding;
 use crate::headers::{encoding, media_type};
 use crate::{records, write};
 
-/// The headers that stand for parameters, for senders that can't add a query to the path.
+/// The headers that can replace parameters, for senders that can't add a query string to the path.
 const HEADERS: [(&str, &str); 4] = [
     ("quorate-time-fields", "time"),
     ("quorate-message-fields", "message"),
     ("quorate-label-fields", "labels"),
     ("quorate-extra-labels", "extra_label"),
 ];
-/// The empty block with which a flush ends.
+/// The empty deflate block that ends a flush of a compressed stream.
 const DEFLATE_FLUSH: [u8; 4] = [0, 0, 0xff, 0xff];
 /// The warning that no ingest pipeline is run. It has the form of Elasticsearch's warnings, which its clients log.
 const PIPELINE_WARNING: &str = "299 Quorate \"Quorate runs no ingest pipelines. The documents are stored as they came, with \
@@ -47,7 +47,7 @@ pub(super) async fn to_index(
     respond(&app, Some(index), request).await
 }
 
-/// Every error is plain text, because rsyslog takes any JSON without failed items for a success.
+/// Errors are sent as plain text, because rsyslog treats any JSON without failed items as a success.
 async fn respond(app: &App, index: Option<String>, request: Request) -> Response {
     store(app, index, request)
         .await
@@ -62,8 +62,8 @@ async fn store(app: &App, index: Option<String>, request: Request) -> Result<Res
     let described =
         check_media(&head).and_then(|()| Ok((Filter::of(&parameters)?, encoding(&head.headers)?)));
     let (filter, mut request, body) = records::read(app, described, Request::from_parts(head, body)).await?;
-    // Logstash splits a large batch into several requests, and finishes the gzip stream only in the last. The others
-    // end with a flush.
+    // Logstash splits a large batch into several requests, and finishes the gzip stream only in the last request. The
+    // other requests end with a flush.
     if matches!(request.encoding, Some(Encoding::Gzip)) && body.ends_with(&DEFLATE_FLUSH) {
         request.encoding = Some(Encoding::FlushedGzip);
     }
@@ -103,7 +103,7 @@ fn check_media(head: &Parts) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// The parameters of the query, then those of the headers, and the index of the path as `_index`.
+/// Returns the parameters of the query string, then those from the headers, and the index from the path as `_index`.
 fn parameters(head: &Parts, index: Option<String>) -> Vec<(String, String)> {
     let mut parameters = Vec::from_iter(form_urlencoded::parse(long_uri::query(head)).into_owned());
     for (header, parameter) in HEADERS {

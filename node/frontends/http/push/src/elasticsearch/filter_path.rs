@@ -35,7 +35,7 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Whether the response has the value at this path. The items of a list have the path of the list.
+    /// Whether the value at this path is kept in the response. The items of a list have the same path as the list.
     pub(super) fn keeps(&self, path: &[&str]) -> bool {
         let any = |patterns: &[Vec<String>]| patterns.iter().any(|pattern| covers(pattern, path));
         (self.included.is_empty() || any(&self.included)) && !any(&self.excluded)

@@ -9,18 +9,19 @@ use quorate_http_server::body;
 use quorate_http_server::response::{EmptyObject, plain, refused};
 use serde::Serialize;
 
-/// The version of Elasticsearch that is reported: the last minor version of 8. Beats refuse a server that is older than
-/// they are unless they are configured otherwise, and senders of version 7 don't know version 9.
+/// The version of Elasticsearch that is reported, which is the last minor version of 8. It can't be lower, because by
+/// default Beats refuse a server that is older than they are. It can't be higher, because senders of version 7 don't
+/// know version 9.
 const VERSION: &str = "8.19.0";
 const NAME: &str = "quorate";
-/// The cluster UUID, which Logstash's monitoring and Beats report. It is as long as Elasticsearch's.
+/// The cluster UUID, which Logstash's monitoring and Beats report. It has the same length as a UUID of Elasticsearch.
 const CLUSTER_UUID: &str = "quorate-00000000000000";
 
 const UNSUPPORTED: &str = "Of Elasticsearch's API, Quorate has only _bulk and the calls that shippers make before it. Send \
                            documents to /elasticsearch/_bulk. Search and delete lines with LogQL: in the Logs view, with \
                            `quorate logs`, or at /loki/api/v1.";
-/// The error for a request to list the nodes. Senders that get such a list replace their addresses with it, and lose
-/// the path. After an error, they keep their addresses.
+/// The error for a request to list the nodes (*sniffing*). A sender that gets such a list replaces its configured
+/// addresses with it, and so loses the path prefix. After an error, it keeps its addresses.
 const NO_SNIFFING: &str = "Quorate lists no nodes, because their addresses would lack the path /elasticsearch. Turn off \
                            sniffing (in Fluentd: reload_connections false), and name the nodes or a load balancer.";
 
@@ -148,7 +149,8 @@ struct Acknowledged {
     acknowledged: bool,
 }
 
-/// Reports that whatever a sender asks for exists, so that it doesn't send a definition of some megabytes.
+/// Reports that any definition that a sender asks for, such as a template, already exists. Otherwise the sender would
+/// upload a definition of several megabytes.
 pub(super) async fn definition(request: Request) -> Response {
     let (head, unread) = request.into_parts();
     body::refuse(&head.headers, unread).await;
@@ -158,8 +160,8 @@ pub(super) async fn definition(request: Request) -> Response {
     }
 }
 
-/// Handles a request for an index. The router can't tell the name of an index from that of an API, such as `_search`,
-/// so that is done here.
+/// Handles a request for an index. The router can't distinguish the name of an index from that of an API, such as
+/// `_search`, so this handler does.
 pub(super) async fn index(Path(index): Path<String>, request: Request) -> Response {
     if index.starts_with('_') || matches!(*request.method(), Method::POST | Method::DELETE) {
         unsupported(request).await

@@ -1,4 +1,4 @@
-//! Ends a connection whose last request hyper didn't respond to, or didn't read to its end.
+//! Closes a connection on which hyper has left the last request unanswered or partly unread.
 
 use std::io;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 /// How long the client has to read the last response.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// The response to a head that didn't come in time.
+/// Returns the response to a request whose head (its request line and headers) didn't arrive in time.
 pub(super) fn timed_out(timeout: Duration) -> Vec<u8> {
     let text = format!(
         "the request's headers took more than the {} ms that http_header_timeout allows; they end with an empty line\n",

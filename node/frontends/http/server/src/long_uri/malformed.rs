@@ -44,8 +44,8 @@ impl HeadError {
         HeadError::Coding,
     ];
 
-    /// Returns the path of the route that responds in place of the request. Using a route makes the response come after
-    /// those to earlier requests.
+    /// Returns the path of the route that sends this error in place of the request's response. Going through a route
+    /// keeps the response in order, after the responses to earlier requests.
     pub(crate) fn path(self) -> &'static str {
         match self {
             HeadError::TooLarge => "/-/refused/head-too-large",
@@ -143,8 +143,8 @@ impl Line<'_> {
     }
 }
 
-/// Whether a byte has to be percent-encoded for hyper. Hyper would cut a URI off at `#`. It refuses the other ASCII
-/// characters here in the path or in the query, and non-ASCII bytes unless they are valid UTF-8.
+/// Whether a byte has to be percent-encoded for hyper. Hyper would cut a URI off at `#`. It refuses the other listed
+/// ASCII characters in the path or in the query, and refuses non-ASCII bytes unless they are valid UTF-8.
 fn needs_escape(byte: u8) -> bool {
     matches!(byte, b'"' | b'#' | b'<' | b'>' | b'`' | 0x80..)
 }

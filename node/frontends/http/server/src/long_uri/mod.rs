@@ -1,10 +1,11 @@
-//! Adapts long and unescaped URIs for hyper, by inspecting the head of each request before hyper parses it.
+//! Adapts long and unescaped URIs for hyper, by inspecting the *head* of each request (its request line and headers)
+//! before hyper parses it.
 //!
-//! Hyper accepts less than Go's server, and refuses the rest with an empty response. Therefore:
+//! Hyper accepts fewer requests than Go's server, and refuses the rest with an empty response. Therefore:
 //! - Quotes and other characters that people type into a URI are percent-encoded.
-//! - The query of a URI that is too long is passed on in a header. Hyper holds at most 64 KiB, and dashboards send
-//!   more: label values are requested only with GET, with everything that was selected in `match[]`.
-//! - A head that hyper would refuse is replaced by a request for the route that says why.
+//! - The query of a URI that is too long is passed on in a header. Hyper accepts URIs of at most 64 KiB, and dashboards
+//!   send longer ones: they request label values only with GET, and put everything that was selected in `match[]`.
+//! - A head that hyper would refuse is replaced by a request for a route that explains the problem.
 //!
 //! To find where heads begin, this module tracks the lengths of the bodies between them. A request that is well-formed
 //! and short, as nearly all are, is read straight into hyper's buffer.
@@ -27,15 +28,15 @@ use tokio::io::{AsyncRead, AsyncWrite, Join, ReadBuf, ReadHalf, WriteHalf};
 use malformed::{Framing, Line, MAX_TARGET_BYTES};
 pub(super) use malformed::{HeadError, escaped};
 
-/// Heads up to this size aren't charged to anything.
+/// The size up to which a head isn't charged to the memory budget.
 const FREE_BYTES: usize = 64 << 10;
-/// How much more room is made at a time for a head that comes in pieces.
+/// The step by which the buffer grows for a head that arrives in pieces.
 const GROWTH_BYTES: usize = 64 << 10;
 /// How many bytes this module may add to a head, by escaping its URI or by moving the query into `QUERY_HEADER`.
 const ADDED_BYTES: usize = MAX_TARGET_BYTES + 256;
-/// Holds the query of an address that is too long for hyper.
+/// The header that holds the query of a URI that is too long for hyper.
 const QUERY_HEADER: &str = "quorate-long-query";
-/// How a client of HTTP/2 begins.
+/// The first bytes that an HTTP/2 client sends.
 const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The first byte of TLS.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -44,7 +45,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 #[derive(Debug, Clone)]
 pub(super) struct HeadLimits {
     pub(super) max_bytes: usize,
-    /// What large heads are charged to while they arrive.
+    /// The memory budget to which large heads are charged while they arrive.
     pub(super) budget: BytesInFlight,
 }
 
@@ -66,7 +67,8 @@ pub(super) fn fit<S: AsyncRead + AsyncWrite>(stream: S, limits: HeadLimits) -> F
     tokio::io::join(Heads::new(read, limits), write)
 }
 
-/// Ends a connection that hyper is done with. `timed_out` is how long hyper has waited for a head in vain.
+/// Closes a connection that hyper is done with. If hyper timed out while it waited for a head, `timed_out` is that
+/// timeout.
 pub(super) async fn close<S: AsyncRead + AsyncWrite + Unpin>(stream: Fitted<S>, timed_out: Option<Duration>) {
     let (heads, write) = stream.into_inner();
     let response = match (heads.next, timed_out) {
@@ -90,7 +92,8 @@ enum Next {
     Head,
     Body(u64),
     Chunks(Chunks),
-    /// Whatever follows an upgrade, or a refused head, after which hyper closes the connection.
+    /// Bytes that aren't parsed. They follow either an upgrade, or a refused head, after which hyper closes the
+    /// connection.
     Unknown,
     /// The rest of a head that is refused.
     Refused(HeadError),
@@ -139,7 +142,8 @@ impl<S> Heads<S> {
         }
     }
 
-    /// Returns how many of the next bytes can be passed on as they are. After them comes a head that has to be held.
+    /// Returns how many of the next bytes can be passed on unchanged. Any bytes after them belong to a head that has to
+    /// be buffered in `held`.
     fn follow(&mut self, bytes: &[u8]) -> usize {
         let mut at = 0;
         while at < bytes.len() {
@@ -178,7 +182,8 @@ impl<S> Heads<S> {
     fn look(&mut self) -> bool {
         if let Next::Refused(error) = self.next {
             if empty_line(&self.held, 0).is_none() {
-                // The client reads no response until it has sent the whole head, so the rest is discarded first.
+                // Discard the rest of the head before responding, because the client reads no response until it has
+                // sent the whole head.
                 let keep = self.held.len().min(2);
                 self.held = BytesMut::from(&self.held[self.held.len() - keep..]);
                 return false;
@@ -208,7 +213,7 @@ impl<S> Heads<S> {
         }
     }
 
-    /// Makes the held head ready, if it is complete.
+    /// If the held head is complete, moves it to `ready`.
     fn take_head(&mut self) -> Result<bool, HeadError> {
         // Empty lines before a request mean nothing.
         let empty = self.held.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
