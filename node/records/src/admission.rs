@@ -1,6 +1,8 @@
-//! The permit under which a replica is read. A search for the newest records usually ends before it reaches the
-//! archive, so only the running read finds out whether it needs the archive. It then moves to the archive's queue, so
-//! that an object store that hangs blocks no reads of recent records.
+//! Manages the permit under which a replica is read.
+//!
+//! A search for the newest records usually ends before it reaches the archive, so only the running read can find out
+//! whether it needs the archive. If it does, it exchanges its permit for one of the archive's queue. That way, an
+//! object store that hangs blocks no reads of recent records.
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
@@ -36,9 +38,11 @@ impl Admission {
         }))
     }
 
-    /// Whether the read may continue into the archive. Never waits, because the read holds a thread, memory and its
-    /// permit. If the archive is optional, a read without a permit for it is refused and finishes with local records,
-    /// so that there is a response even if the object store hangs.
+    /// Whether the read may continue into the archive. This never waits for a permit, because the read holds a thread,
+    /// memory and its current permit.
+    ///
+    /// If the archive is optional for the read, and the read has no permit for the archive yet, it is refused. It then
+    /// finishes with the local records, so that there is a response even if the object store hangs.
     pub(crate) fn admit(&self, need: Need) -> bool {
         let mut state = self.0.lock();
         if let Some((queue, tenant)) = &state.gate {

@@ -1,5 +1,5 @@
-//! Computes the disk space of a record group, and decides whose records are deleted or refused when it is used up
-//! (FUL-3).
+//! Computes the disk space of a record group. When the space is used up, decides which tenant's records are deleted or
+//! refused (FUL-3).
 
 use std::collections::HashMap;
 
@@ -22,7 +22,7 @@ pub(crate) fn max_group_bytes(node: &Node) -> u64 {
     let config = &node.services.config;
     let of_disk = || {
         let disk = rustix::fs::statvfs(&config.data_dir);
-        // The disk monitor reports the error.
+        // An error is ignored here, because the disk monitor reports it.
         disk.map_or(u64::MAX, |disk| {
             disk.f_blocks.saturating_mul(disk.f_frsize) / DISK_PER_RECORD_BYTE
         })
@@ -38,7 +38,8 @@ pub(crate) fn max_group_bytes(node: &Node) -> u64 {
     share_bytes.saturating_add(borrowed_bytes(node, share_bytes))
 }
 
-/// Returns the share of each of `groups` with which the node that has the most voters stays within `limit_bytes`.
+/// Returns the disk space per group. It is chosen so that the node with the most voters of `groups` stays within
+/// `limit_bytes`.
 fn share_of<'a>(limit_bytes: u64, groups: impl Iterator<Item = &'a GroupInfo>) -> u64 {
     let mut voters_by_node: HashMap<u64, u64> = HashMap::new();
     for voter in groups.flat_map(|group| &group.replicas) {

@@ -10,13 +10,13 @@ use quorate_runtime::off_worker;
 use crate::fills::{Fill, MIN_BLOCKS};
 use crate::node::Node;
 
-/// Records younger than this are never refused for being too old, even if a flood of writes has displaced everything
-/// older from the group.
+/// The minimum age for a record to be refused as too old. Younger records are accepted even if a flood of writes has
+/// displaced everything older from the group.
 const MIN_HISTORY_AGE_MS: i64 = 3_600_000;
-/// A tenant counts as small if the largest tenant has at least this many times its bytes. A small tenant may still send
-/// late records, because its senders would drop them after a refusal.
+/// A tenant counts as small if the largest tenant has at least this many times as many bytes. Late records of a small
+/// tenant are still accepted, because its senders would drop them after a refusal.
 const LARGEST_PER_SMALL_BYTE: u64 = 16;
-/// Unpacking a part above this size takes long enough to delay other tasks.
+/// The size above which a part is unpacked off the async worker, because it would delay other tasks.
 const LONG_PART_BYTES: usize = 16 << 10;
 const NANOS_PER_MILLI: u64 = 1_000_000;
 /// How long a tenant that is refused is asked to wait. Only the next backup frees space.
@@ -58,7 +58,7 @@ pub(crate) fn admit(node: &Node, replica: &Replica, store: &Store, part: &[u8]) 
     Err(ApiError::new(ErrorCode::TooLarge, what))
 }
 
-/// Whether a group may grow to `total_bytes` by old records. The space of one block is reserved for current records.
+/// Whether old records may fill a group up to `total_bytes`. The space of one block is reserved for current records.
 fn has_room_for_history(fill: &Fill, total_bytes: u64) -> bool {
     total_bytes <= fill.max_bytes - fill.max_bytes / MIN_BLOCKS
 }
@@ -83,7 +83,7 @@ fn is_history(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> bool {
     latest_ns.is_some_and(|latest_ns| is_too_old(latest_ns, oldest_ms, now_ms))
 }
 
-/// Whether a record of `time_ns` may not displace the records that arrived at `arrival_ms`.
+/// Whether a record with the timestamp `time_ns` is too old to displace the records that arrived at `arrival_ms`.
 fn is_too_old(time_ns: u64, arrival_ms: i64, now_ms: i64) -> bool {
     let before_ms = arrival_ms.min(now_ms.saturating_sub(MIN_HISTORY_AGE_MS));
     (time_ns / NANOS_PER_MILLI).cast_signed() < before_ms

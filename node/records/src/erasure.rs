@@ -1,4 +1,5 @@
-//! Erases deleted records from a node's logs. Compaction erases them from the blocks, and backups from the archive.
+//! Erases deleted records from a node's Raft logs. They are erased from the blocks by compaction, and from the archive
+//! by backups.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -18,10 +19,10 @@ use crate::node::Node;
 use crate::placement::Placement;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The pause after an erasure is this many times its duration. Erasures are costly, because each moves the live entries
-/// of the journal to the database.
+/// The length of the pause after an erasure, as a multiple of the erasure's duration. Erasures are costly, because each
+/// moves the live entries of the journal to the database.
 const PAUSE_PER_ERASURE: u32 = 20;
-/// A node that takes longer is reported as not responding.
+/// The timeout for asking a node about its pending erasures. After it, the node is reported as not responding.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The Raft logs of a node, in which deleted records stay until they are erased.
@@ -58,7 +59,8 @@ pub(crate) async fn run(node: &Node, NodeLogs { log, space }: NodeLogs) {
         let began = Instant::now();
         let space = space.clone();
         let erased = async {
-            // A purge needs no sync, so it may still wait in the queue of the journal.
+            // Sync the log with an empty write. A purge needs no sync, so it may still be waiting in the queue of the
+            // journal.
             log.write_rider(Vec::new()).await?;
             run_in_lane(Lane::Low, move || erase(&*space, &purged)).await?
         };
@@ -81,8 +83,8 @@ fn erase(space: &dyn LogSpace, purged: &[(Arc<Store>, u64)]) -> io::Result<()> {
     Ok(())
 }
 
-/// Purges the log up to and including the deletion at index `last`, since its filter may be a secret too. Returns
-/// whether the entries are gone.
+/// Purges the log up to and including the deletion at index `last`. The deletion itself is purged because its filter
+/// may contain a secret too. Returns whether the entries are gone.
 async fn is_purged(replica: &Replica, last: u64) -> bool {
     let group = replica.group();
     purge_through(group, last).await;

@@ -1,4 +1,4 @@
-//! How full the record groups are that this node leads.
+//! Tracks how full the record groups are that this node leads.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;

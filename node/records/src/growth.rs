@@ -19,8 +19,8 @@ use crate::node::Node;
 use crate::placement::Placement;
 use crate::write::Writer;
 
-/// How often the node renews its lease on the placement (see the module `lease`). Renewing early means that requests
-/// don't wait for it, and that it outlasts an election in the meta group.
+/// How often the node renews its lease on the placement (see the module `lease`). The lease is renewed early, so that
+/// requests don't wait for a renewal, and so that the lease outlasts an election in the meta group.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
 /// The timeout of a lease renewal, and of each step of a switch.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -49,7 +49,7 @@ async fn log_switches(node: &Node, mut count: u32) {
 
 async fn renew_lease(node: &Node) {
     loop {
-        // Requests report the error once the lease has expired.
+        // Only log the error. Once the lease has expired, requests report it.
         if let Err(error) = node.renew_lease(Instant::now() + TIMEOUT).await {
             tracing::debug!(%error, "the placement of {} is not confirmed", node.records());
         }
@@ -83,7 +83,8 @@ async fn switch(writer: &Writer, view: &View) -> Result<(), ApiError> {
     let Some(((placement, added), document)) = due(node, view).zip(document) else {
         return Ok(());
     };
-    // Reads ask all groups of the placement, so one without a quorum would fail them.
+    // Check that each added group has a quorum. Reads ask all groups of the placement, so a group without a quorum
+    // would make them fail.
     let request = Call::<()>::new(Request::HasQuorum);
     let deadline = Instant::now() + TIMEOUT;
     let ask = |group: &GroupId| writer.at_leader(*group, &request, deadline, has_quorum);

@@ -193,7 +193,8 @@ impl ReplicaState for OpenReplica {
     }
 
     fn flush_bytes(&self) -> u64 {
-        // Records take about as much space on disk as they do packed in the head. The factor allows for their index.
+        // Records take about as much space on disk as they take in the head, where they are packed. The factor allows
+        // for their index.
         2 * self.0.store.stats().head_bytes
     }
 

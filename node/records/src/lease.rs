@@ -1,8 +1,8 @@
-//! Keeps a node that doesn't know of added groups from writing and reading without them (TRC-7).
+//! Prevents a node that doesn't know of added groups from writing and reading without those groups (TRC-7).
 //!
-//! A node relies on its copy of the placement for [`LEASE`] after the meta group has confirmed it. That period is its
-//! lease. Leases may still be running when groups are added, so those groups take no write until all such leases have
-//! ended.
+//! A node relies on its copy of the placement for [`LEASE`] after the meta group has confirmed the copy. That period is
+//! the node's lease. Leases may still be running when groups are added, so the added groups take no writes until all
+//! such leases have ended.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -32,8 +32,8 @@ struct Confirmed {
 #[derive(Default)]
 pub(crate) struct Lease {
     confirmed: Mutex<Option<Confirmed>>,
-    /// The number of groups that are known to take writes. It is remembered so that they stay open even if the clock
-    /// goes back.
+    /// The number of groups that are known to take writes. It is remembered so that these groups keep taking writes
+    /// even if the clock goes back.
     open_count: AtomicU32,
 }
 
@@ -48,7 +48,8 @@ impl Lease {
         at.elapsed().max(by_wall.unwrap_or_default()) < LEASE || mutant!("placement_lease_never_ends")
     }
 
-    /// Begins a new lease, once the view has all that the meta group has committed. It may wait for ever.
+    /// Begins a new lease, as soon as the view has caught up with everything that the meta group has committed. This
+    /// call has no timeout.
     pub(crate) async fn renew(
         &self,
         gate: &Gate,

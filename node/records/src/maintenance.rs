@@ -1,4 +1,5 @@
-//! Background work on the replicas of record groups: flushes, compactions, and the cuts of retention.
+//! Background work on the replicas of record groups: flushes, compactions, and *cuts*, which remove the records that
+//! have passed the retention.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -50,7 +51,8 @@ pub(crate) async fn run(node: Arc<Node>, logs: NodeLogs) {
 struct Flushed {
     /// The last time that a flush also purged the replica's log.
     purged_at: Instant,
-    /// Whether the replica has been flushed for its size since then, and so is out of phase with the other replicas.
+    /// Whether the replica has been flushed because of its size since `purged_at`, and so is out of phase with the
+    /// other replicas.
     is_staggered: bool,
 }
 
@@ -129,7 +131,7 @@ async fn flush(node: &Node) {
                 // A flush for any reason other than the head's size empties all heads at once, so they are in phase
                 // again.
                 last.is_staggered = !memory.is_tight() && !store.awaits_flush();
-                // Keep the log. Otherwise a follower that is away for a moment would need a snapshot.
+                // Flush without purging the log. Otherwise a follower that is away for a moment would need a snapshot.
                 let store = store.clone();
                 let flushed = flush_blocking(move || {
                     at_low_priority(|| store.flush())
@@ -166,7 +168,7 @@ async fn compact(node: &Node) {
             let room = node.services.gate.room().clone();
             let floor_bytes = room.disk().compaction_floor_bytes();
             let compacted = run_in_lane(Lane::Low, move || {
-                // The journal must still be able to write.
+                // Stop the compaction if the disk gets too full, so that the journal can still be written.
                 let has_filled_disk = Cell::new(false);
                 let stop = || {
                     has_filled_disk.set(room.disk().has_less_than(floor_bytes));
@@ -227,8 +229,8 @@ async fn cut_by_age(node: &Node, replica: &Replica, store: &Store) -> Result<(),
     let Some(longest_ms) = retentions.iter().map(|(ms, _)| *ms).max() else {
         return Ok(());
     };
-    // The longest retention needs only one cut, which applies to all tenants. Each shorter one gets a cut for its
-    // tenant.
+    // The longest retention needs only one cut, which applies to all tenants. Each shorter retention gets a separate
+    // cut for its tenant.
     retentions.retain(|(ms, _)| *ms < longest_ms);
     retentions.insert(0, (longest_ms, None));
     for (retention_ms, tenant) in retentions {

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::signal::Message;
 
-/// `D` is the signal's deletion, and `Q` its query. A sender that needs neither leaves them out.
+/// A request to a record group. `D` is the signal's type for deletions, and `Q` is its type for queries. A sender that
+/// needs neither type omits these parameters.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum Request<D = (), Q = ()> {
     /// A write or a deletion. It is sent to the leader, which responds with [`Changed`].
@@ -24,7 +25,7 @@ pub(crate) enum Request<D = (), Q = ()> {
     HasQuorum,
 }
 
-/// Records to restore. The leader stores those that the group doesn't have.
+/// Records to restore. The leader stores only the records that the group doesn't have.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Restore {
     pub(crate) tenant: String,
@@ -32,7 +33,7 @@ pub(crate) struct Restore {
     pub(crate) purpose: Purpose,
 }
 
-/// Why only the missing records of a request are stored.
+/// The purpose of a request that stores only the missing records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
     /// The records come from a backup or an export, and must not displace newer ones.

@@ -50,7 +50,8 @@ pub struct NodeServices {
     pub documents: DocumentStore,
     /// Writes deletions to the audit log.
     pub audit: Audit,
-    /// Held during a flush. All signals share it, so that the node has the working memory of one flush at a time.
+    /// The lock that is held during a flush. All signals share it, so that the node needs working memory for only one
+    /// flush at a time.
     pub flushing: Arc<Mutex<()>>,
 }
 
@@ -88,7 +89,7 @@ impl Node {
         GroupClient::new(group, replicas, peers.clone(), view.clone())
     }
 
-    /// If a request failed because its group has no quorum, adds advice on how to fix that to the error.
+    /// If a request failed because its group has no quorum, extends the error with advice on how to fix that.
     pub(crate) fn explained(&self, group: GroupId, mut error: ApiError) -> ApiError {
         let view = self.services.view.get();
         let damage = view.and_then(|view| self.services.replicas.explain_lost_quorum(&view, group));
@@ -198,7 +199,7 @@ impl Node {
     }
 }
 
-/// Runs work that blocks on a thread of its own.
+/// Runs blocking work on a separate thread.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, ApiError> {
     tokio::task::spawn_blocking(work).await.map_err(stopping)
 }

@@ -21,13 +21,13 @@ const VERSION_2: u8 = 2;
 const MINUTE_MS: u64 = 60_000;
 const MINUTE_NS: u64 = MINUTE_MS * 1_000_000;
 /// Added groups take writes from this many minutes before their switch. So the group of a record doesn't depend on when
-/// it is sent, unless its timestamp is further in the future than this.
+/// the record is sent, unless its timestamp is more than this many minutes in the future.
 pub(crate) const OPEN_MINUTES: u64 = 5;
 
 /// An increase in the number of groups: records with timestamps from `minute` on are spread over `count` groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Switch {
-    /// In minutes since the Unix epoch.
+    /// The time of the switch, in minutes since the Unix epoch.
     minute: u64,
     count: u32,
 }
@@ -99,7 +99,7 @@ impl Placement {
             kind: DocumentKind::Records,
             tenant: String::new(),
             name: self.spec.signal.records.into(),
-            // Numbers can always be encoded.
+            // Encoding can't fail, because a placement has only numbers.
             body: Some(DocumentBody(body.unwrap_or_default().into())),
             expected: Some(revision),
         }
@@ -116,7 +116,7 @@ impl Placement {
 
     /// The groups that the cluster has to have: those of the placement, and those that are to be added to it.
     pub(crate) fn wanted_groups(spec: &'static SignalSpec, view: &View) -> Vec<GroupId> {
-        // Writes and reads report a placement that can't be read.
+        // An error is ignored here, because writes and reads report a placement that can't be read.
         let Ok(Some(placement)) = Placement::read(spec, &view.documents) else {
             return Vec::new();
         };
@@ -178,7 +178,7 @@ impl Placement {
         last.map_or(*self.spec.groups.start(), |(_, group)| group)
     }
 
-    /// The groups that may have records with a placement key, each once.
+    /// Returns the distinct groups that may have records with this placement key.
     pub fn groups_of(&self, tenant: &str, key: u128) -> impl Iterator<Item = GroupId> {
         self.moves(tenant, key).map(|(_, group)| group)
     }

@@ -29,7 +29,8 @@ use crate::signal::GroupSignal;
 
 /// If a replica gets no read index within this time, another replica is tried.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a linearizable read waits for a lagging replica to catch up if its node has no room to store new entries.
+/// How long a linearizable read waits for a lagging replica to catch up, in the case that the replica's node has no
+/// room to store new entries.
 const EXHAUSTED_TIMEOUT: Duration = Duration::from_millis(50);
 /// A read stops after this share of its timeout, so that a search can still send what it has found.
 const SEARCH_SHARE: f64 = 0.8;
@@ -55,7 +56,7 @@ impl<Q> Attempt<Q> {
 
 pub(crate) struct Reads {
     node: Arc<Node>,
-    /// The requests of clients to this node. Only `max_concurrent_queries` makes them wait.
+    /// The queue of clients' requests to this node. A request waits here only because of `max_concurrent_queries`.
     requests: FairQueue,
     /// The reads of this node's replicas. They have permits of their own, so that searches don't delay PromQL.
     replica_reads: FairQueue,
@@ -85,7 +86,8 @@ impl Reads {
         }
     }
 
-    /// Whether a read is linearizable. All levels but `Local` are, since that also meets every bound on staleness.
+    /// Whether a read is linearizable. All levels except `Local` are served that way, since a linearizable read also
+    /// meets every bound on staleness.
     fn is_linearizable(&self, options: ReadOptions) -> bool {
         options.level.unwrap_or(self.node.services.config.read.level) != ReadLevel::Local
     }
@@ -138,7 +140,7 @@ impl Reads {
         caller.deadline.min(Instant::now() + timeout)
     }
 
-    /// Like [`Reads::read_groups`], but takes none of the tenant's slots.
+    /// Like [`Reads::read_groups`], but doesn't count toward the tenant's limit of concurrent requests.
     pub(crate) async fn read_routed<S: GroupSignal>(
         &self,
         caller: &Caller,
@@ -325,7 +327,8 @@ impl Reads {
             let reader = store.reader(&read.tenant, stop).reserving(reserve);
             let answered = S::execute(reader.admitting(admit), &read.query, query_bytes);
             ending.end();
-            // A search treats a refusal of memory like its timeout, so report the refusal here.
+            // If the read was refused memory, return that error. A search would otherwise treat the refusal like a
+            // timeout, and hide it.
             refusal.get().cloned().map_or(answered, Err)
         }));
         let ended = match tokio::time::timeout_at(attempt.after(ARCHIVE_SHARE).into(), &mut running).await {

@@ -1,5 +1,5 @@
-//! Stores records that the cluster may have already: those of a backup, and those that a sender may repeat. The leader of each
-//! group stores those that the group lacks.
+//! Stores records that the cluster may already have, because they come from a backup or from a sender that may repeat
+//! them. The leader of each group stores only the records that the group lacks.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -32,8 +32,8 @@ type Lock = tokio::sync::Mutex<()>;
 /// Restores records through the [`Writer`] of a node.
 #[derive(Default)]
 pub(crate) struct Restorer {
-    /// The lock of a group and a tenant is held from the search for missing records until they are applied, so that two
-    /// requests don't both add a record.
+    /// One lock for each group and tenant. It is held from the search for missing records until those records are
+    /// applied, so that two requests don't both add a record.
     locks: Mutex<HashMap<(GroupId, String), Weak<Lock>>>,
 }
 
@@ -117,8 +117,8 @@ impl Restorer {
         let node = &writer.node;
         let purpose = restore.purpose;
         if let Some(store) = store_of(&replica).filter(|store| store.uses_archive()) {
-            // Fill the cache before taking the lock. Under the lock, an object store that hangs would also block the
-            // tenant's recent records.
+            // Fill the archive's cache before taking the lock. If the object store hung while the lock is held, it
+            // would also block the tenant's recent records.
             let Restore { tenant, records, .. } = restore.clone();
             let read = blocking(move || {
                 if store.archive_may_have(&tenant, &records.0)? {
@@ -180,7 +180,8 @@ async fn run_search<T: Send + 'static>(
     purpose: Purpose,
     search: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, ApiError> {
-    // At low priority, a busy node would let the tenant's writes wait for the lock until they time out.
+    // A normal write searches in the high lane. At low priority on a busy node, the search would hold the lock until
+    // the tenant's other writes time out.
     let lane = if purpose.is_live() { Lane::High } else { Lane::Low };
     run_in_lane(lane, search).await.map_err(stopping)
 }

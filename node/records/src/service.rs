@@ -39,8 +39,8 @@ pub struct RecordGroups<S> {
 }
 
 impl<S: GroupSignal> RecordGroups<S> {
-    /// Creates the service and registers its metrics. The node has to run [`RecordGroups::maintain`], and to pass it
-    /// the requests of other nodes.
+    /// Creates the service and registers its metrics. The node has to run [`RecordGroups::maintain`], and has to pass
+    /// the requests of other nodes to the service.
     pub fn new(services: NodeServices, metrics: &Metrics) -> RecordGroups<S> {
         let node = Arc::new(Node {
             spec: S::SPEC,
@@ -103,7 +103,7 @@ impl<S: GroupSignal> RecordGroups<S> {
             .await
     }
 
-    /// Stores those of the records that the tenant lacks, and returns their number.
+    /// Stores only the records that the tenant doesn't have yet, and returns their number.
     pub async fn restore(
         &self,
         caller: &Caller,
@@ -116,7 +116,7 @@ impl<S: GroupSignal> RecordGroups<S> {
     }
 
     /// Reads one replica of each group to which `route` assigns a query, and returns the responses. Before the signal's
-    /// first write there are none.
+    /// first write, there are no groups, and the result is empty.
     pub async fn read(
         &self,
         caller: &Caller,

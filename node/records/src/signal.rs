@@ -15,10 +15,11 @@ use serde::de::DeserializeOwned;
 use crate::placement::Placement;
 use crate::spec::SignalSpec;
 
-/// A part is closed once its records take this much memory. With one more record of the largest size, it fits into an entry.
+/// A part is closed once its records take this much memory. The limit leaves room for one more record of the maximum
+/// size, so that the part always fits into a log entry.
 const PART_BYTES: usize = 1 << 20;
 
-/// The records of each part of a request, with its group.
+/// The parts of a request. Each has the id of its group, and its records.
 pub type Parts<'a, R> = Vec<(GroupId, Vec<&'a R>)>;
 
 /// A value that nodes send each other, encoded by postcard.
@@ -44,8 +45,8 @@ pub trait GroupSignal: 'static {
     /// were added between their timestamps.
     fn placement_key(record: &Self::Record) -> u128;
 
-    /// Returns the timestamp that the sender gave a record. A resent record has the same one, so it goes to the same
-    /// group.
+    /// Returns the timestamp that the sender gave a record. A resent record has the same timestamp, so it goes to the
+    /// same group.
     fn time_ns(record: &Self::Record) -> u64;
 
     /// Returns the memory that a record takes, without what it shares with `previous`.
@@ -62,8 +63,8 @@ pub trait GroupSignal: 'static {
     /// Returns the kind of a read. Reads that take about equally long have the same kind.
     fn read_kind(query: &Self::Query) -> ReadKind;
 
-    /// Whether the query is a rule's. Such a read doesn't wait behind those of clients, because the ruler bounds how
-    /// many run.
+    /// Whether the query evaluates a rule. Such a read doesn't queue behind the reads of clients, because the ruler
+    /// limits its own concurrency.
     fn is_for_rule(_query: &Self::Query) -> bool {
         false
     }
@@ -86,8 +87,8 @@ pub trait GroupSignal: 'static {
         split::<Self>(placement, tenant, records)
     }
 
-    /// Returns how many of the records in a [message](quorate_records::decode_message) from a backup the tenant lacks,
-    /// and the part that adds them. It blocks.
+    /// Compares a [message](quorate_records::decode_message) from a backup with the store. Returns the number of its
+    /// records that the tenant lacks, and the part that adds them. This call blocks.
     fn missing(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes), StoreError>;
 }
 

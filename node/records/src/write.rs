@@ -24,11 +24,13 @@ use crate::placement::Placement;
 use crate::signal::{GroupSignal, Message, split};
 use crate::submitted::Submitted;
 
-/// Encoding records that take this much memory lasts long enough to delay samples.
+/// The memory size from which a request's records are encoded off the async worker, because encoding them would delay
+/// samples.
 pub(crate) const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The maximum number of parts of one request that are in flight at a time.
 pub(crate) const PARTS_IN_FLIGHT: usize = 6;
-/// A tenant can have this many deletions waiting even if others have used up [`MAX_PENDING_DELETIONS`].
+/// The number of pending deletions that a tenant may always have, even if other tenants have used up
+/// [`MAX_PENDING_DELETIONS`].
 const ASSURED_DELETIONS: usize = 10;
 /// Writes are refused while a head is larger than `1 + MAX_EXTRA_HEADS` times its flush size, because the disk isn't
 /// keeping up.
@@ -36,10 +38,10 @@ const MAX_EXTRA_HEADS: u64 = 3;
 /// Caps the excess that `MAX_EXTRA_HEADS` allows, in bytes. More would only take memory: at the highest rates, a group
 /// receives this much within seconds.
 const MAX_EXTRA_BYTES: u64 = 16 << 20;
-/// A tenant counts as small if it has less than the maximum head size divided by this number. Its writes may exceed
-/// that maximum by half, so that another tenant's flood doesn't lock it out.
+/// A tenant counts as small if its data in the head is less than the maximum head size divided by this number. A small
+/// tenant's writes may exceed that maximum by half, so that another tenant's flood doesn't lock it out.
 const HEAD_PER_SMALL_TENANT: u64 = 8;
-/// How often a leader is tried after the local replica has lost its quorum.
+/// The number of retries after which a request to the leader gives up, if the local replica has lost its quorum.
 const LOST_TRIES: u32 = 3;
 /// The Raft entries of records are smaller than those of samples, and fewer are in flight, because records share the
 /// journal with samples.
@@ -157,7 +159,7 @@ impl Writer {
         self.node.lease.open(placement, &services.gate)
     }
 
-    /// Asks the leader of a group to commit a change. The change may be committed more than once.
+    /// Asks the leader of a group to commit a change. Because of retries, the change may be committed more than once.
     pub(crate) async fn change<S: GroupSignal>(
         &self,
         group: GroupId,
@@ -221,7 +223,8 @@ impl Writer {
         let of_archive = replica
             .archivable()
             .map_or(0, |state| state.usage(None).pending_deletions);
-        // Compaction erases local records within a client's retries, but the next backup may be an hour away.
+        // The error is retryable only if the pending deletions are local, because compaction erases local records while
+        // a client retries. Archived records are erased by the next backup, which may be an hour away.
         Err(if of_archive < MAX_PENDING_DELETIONS as u64 {
             ApiError::new(ErrorCode::Overloaded, format!("{what}; retry later"))
         } else {

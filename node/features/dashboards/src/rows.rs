@@ -77,7 +77,7 @@ pub(crate) fn holder_of(key: &[u8]) -> Option<&str> {
     let mut prefixes = [PREFIX, VERSIONS, ANNOTATIONS].into_iter();
     let rest = prefixes.find_map(|prefix| key.strip_prefix(prefix))?;
     let name = &rest[..rest.iter().position(|byte| *byte == 0)?];
-    // The keys of counters and markers have an empty name here, and belong to no tenant's memory.
+    // The keys of counters and markers have an empty name here, so they yield no tenant.
     std::str::from_utf8(name).ok().filter(|name| !name.is_empty())
 }
 

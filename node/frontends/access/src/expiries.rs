@@ -15,7 +15,7 @@ use quorate_series::DAY_MS;
 
 /// How long before its expiry a credential is reported. It is never reported in the first half of its lifetime.
 const AHEAD_MS: i64 = 30 * DAY_MS;
-/// This duration has two uses. A credential with at most this lifetime isn't reported, because a program renews it or
+/// The maximum lifetime of a short-lived credential. Such a credential isn't reported, because a program renews it or
 /// it is meant to expire. Any other credential is still reported for this long after it has expired.
 const SHORT_MS: i64 = 7 * DAY_MS;
 /// The most certificates of clients that are remembered, and the most series of the metric.

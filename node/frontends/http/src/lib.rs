@@ -1,6 +1,6 @@
 //! The HTTP frontend: the server with the routes of all APIs.
 //!
-//! Each API is a crate in a folder of this one. To add an API, add its sections to `sections`.
+//! Each API is a crate in a subfolder of this crate. To add an API, add its sections to `sections`.
 
 #[cfg(test)]
 mod reference;

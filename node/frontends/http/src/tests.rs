@@ -38,7 +38,8 @@ const MEDIA: &str = "application/x-protobuf";
 /// An empty message, compressed.
 const NOTHING: &[u8] = &[0];
 
-/// A body of this many bytes that asks for nothing: an unknown field, in a snappy block that is one literal.
+/// Returns a valid body of this many bytes that has no samples. It is a snappy block with one literal, which holds an
+/// unknown protobuf field.
 fn body_of(bytes: usize) -> Vec<u8> {
     let varint = |n: usize| [(n as u8) | 0x80, u8::try_from(n >> 7).unwrap()];
     let message = bytes - 5;

@@ -15,5 +15,6 @@ pub use traces::{
     TraceApi,
 };
 
-/// Spans and lines have their times in nanoseconds, and most requests in milliseconds.
+/// The number of nanoseconds in a millisecond. Spans and lines have their times in nanoseconds, and most requests have
+/// theirs in milliseconds.
 pub const NS_PER_MS: u64 = 1_000_000;

@@ -13,7 +13,7 @@ use crate::reply::{Listed, Reply, Restored};
 
 /// The maximum number of lines in one page.
 pub const MAX_LINES: usize = 10_000;
-/// A page ends early when its lines take this much memory.
+/// The memory limit of a page. A page ends early when its lines reach this size.
 pub const MAX_PAGE_BYTES: usize = 16 << 20;
 
 /// A request for one page of lines.
@@ -34,7 +34,8 @@ pub struct LineSearch {
 /// One page of lines.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LinePage {
-    /// The lines, in the order of the search. Lines of one stream and time are in the order of their arrival, or its reverse.
+    /// The lines, in the order of the search. Lines with the same stream and time are in the order of their arrival, or
+    /// in the reverse order.
     pub entries: Vec<Entry>,
     /// The cursor of the next page, if more lines may follow. A page that has a cursor and fewer entries than the limit
     /// has reached [`MAX_PAGE_BYTES`]. The cursor is safe in a URL.
@@ -69,7 +70,8 @@ pub struct Scanned {
 /// Selects the lines that a list is made from, or that are deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LineSelection {
-    /// A selector, with filters of the text and of structured metadata. For a list it may be `{}`, which matches all.
+    /// A selector, with filters on the text and on structured metadata. For a list it may be `{}`, which matches all
+    /// lines.
     pub query: String,
     /// The time range of the lines.
     pub window: Window,
@@ -102,14 +104,16 @@ pub trait LineApi: Send + Sync {
         LineLimits::DEFAULT
     }
 
-    /// Returns when a majority has synced all lines, and counts the request under `protocol`. After an error, some may be
-    /// stored; a request with a fingerprint can be sent again, and is stored once.
+    /// Stores lines, and counts the request under `protocol`. Returns when a majority has synced all lines. After an
+    /// error, some lines may be stored. A request with a fingerprint can then be retried, and its lines are stored only
+    /// once.
     fn store<'a>(&'a self, _protocol: &'static str, _: &'a Caller, _: &'a DecodedLines) -> Reply<'a, ()> {
         refused()
     }
 
-    /// Like [`LineApi::store`], but only for the lines that the tenant doesn't have. Equal lines must be sent in one
-    /// request, because they are counted: a line that the request has three times and the tenant once is added twice.
+    /// Like [`LineApi::store`], but stores only the lines that the tenant doesn't have. Equal lines must be sent in one
+    /// request, because their occurrences are counted: a line that the request has three times and the tenant has once
+    /// is added twice.
     fn restore<'a>(&'a self, _: &'a Caller, _: &'a DecodedLines, _is_dry_run: bool) -> Reply<'a, Restored> {
         refused()
     }
@@ -173,7 +177,7 @@ pub trait LineApi: Send + Sync {
         refused()
     }
 
-    /// Hides the matching lines that are stored now, and records who did it. Their bytes are erased soon after.
+    /// Hides the matching lines that are stored now, and records who deleted them. Their bytes are erased soon after.
     fn delete<'a>(&'a self, _: &'a Caller, _: LineSelection, _: Change) -> Reply<'a, ()> {
         refused()
     }
@@ -202,7 +206,7 @@ pub async fn parse_query<T: Send + 'static>(
     text: &str,
     parse: impl FnOnce(&str) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    // Stages and functions take regular expressions without a `~`.
+    // Also look for the stages and functions that take a regular expression, because they have no `~` operator.
     let is_quick = parsing::is_quick(text) && !text.contains("regex") && !text.contains("label_replace");
     let text = text.to_owned();
     parsing::parse(tenant, is_quick, move || parse(&text)).await

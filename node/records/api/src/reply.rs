@@ -18,7 +18,7 @@ pub type Reply<'a, T> = BoxFuture<'a, Result<T, ApiError>>;
 pub struct Listed<T> {
     /// At most [`MAX_LISTED`] entries.
     pub entries: Vec<T>,
-    /// Whether there may be more, because the limit or the time ran out.
+    /// Whether there may be more entries, because the limit was reached or the time ran out.
     pub is_incomplete: bool,
 }
 
@@ -41,7 +41,7 @@ impl<T> Listed<T> {
 /// The outcome of restoring records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Restored {
-    /// How many of the records the tenant didn't have.
+    /// The number of records that the tenant didn't have yet.
     pub added: u64,
     /// For how long the tenant keeps such records.
     pub retention_ms: u64,

@@ -71,8 +71,8 @@ pub trait TraceApi: Send + Sync {
     /// The limits that a tenant's requests are decoded under.
     fn limits(&self, tenant: &str) -> SpanLimits;
 
-    /// Returns when a majority has synced all spans, and counts the request under `protocol`. After an error, some may be
-    /// stored; the same request can be sent again, and is stored once.
+    /// Stores spans, and counts the request under `protocol`. Returns when a majority has synced all spans. After an
+    /// error, some spans may be stored. The same request can then be retried, and its spans are stored only once.
     fn store<'a>(
         &'a self,
         protocol: &'static str,
@@ -80,7 +80,8 @@ pub trait TraceApi: Send + Sync {
         request: &'a DecodedSpans,
     ) -> Reply<'a, ()>;
 
-    /// Like [`TraceApi::store`], but only for the spans that the tenant doesn't have. Metrics don't count them.
+    /// Like [`TraceApi::store`], but stores only the spans that the tenant doesn't have. Span metrics don't count
+    /// restored spans.
     fn restore<'a>(&'a self, _: &'a Caller, _: &'a DecodedSpans, _is_dry_run: bool) -> Reply<'a, Restored> {
         refused()
     }
@@ -115,7 +116,8 @@ pub trait TraceApi: Send + Sync {
         refused()
     }
 
-    /// Like [`TraceApi::search`], for the traces that follow a position. It finds them only by spans that start in the window.
+    /// Like [`TraceApi::search`], but returns the traces that follow a position. A trace is found only by its spans
+    /// that start in the window.
     fn search_page<'a>(
         &'a self,
         _: &'a Caller,
@@ -154,7 +156,7 @@ pub trait TraceApi: Send + Sync {
         read: ReadOptions,
     ) -> Reply<'a, Listed<(Scope, Text)>>;
 
-    /// The values of any of these fields that are strings, booleans or numbers.
+    /// Returns the string, boolean and number values that occur in any of these fields.
     fn values<'a>(
         &'a self,
         caller: &'a Caller,

@@ -36,7 +36,8 @@ pub fn search_warnings(result: &SearchResult) -> Vec<String> {
     gap_warning(result).into_iter().chain(truncation).collect()
 }
 
-/// Returns a warning if a search has covered its time range, but not all of the time around it.
+/// Returns a warning if a search has covered its time range, but may have missed traces that match only by spans far
+/// outside of that range.
 pub fn reach_warning(result: &SearchResult) -> Option<String> {
     let reach_s = result.outside_reach_ns? / 1_000_000_000;
     Some(format!(

@@ -148,7 +148,7 @@ fn shapes(lines: &Lines, query: &str, steps: PatternSteps, max_bytes: usize) -> 
     let mut added = Ok(());
     let read = lines.scan(&query.filter(), steps.window, &counter.needs(), &mut |batch| {
         added = counter.add(batch);
-        // The memory counts twice, because merging shapes copies them.
+        // Report twice the memory, because merging shapes copies them.
         added.is_ok().then(|| 2 * counter.memory_bytes())
     });
     added.map_err(query_error)?;

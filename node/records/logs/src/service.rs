@@ -46,7 +46,7 @@ pub struct Logs {
 
 /// Who calls a [`Logs`].
 enum User {
-    /// Frontends and sources, whose lines are cleaned.
+    /// Frontends and sources. Their lines pass through the cleaner before they are stored.
     Clients(OnceLock<Weak<Cleaner>>),
     /// The ruler, which only reads.
     Ruler,
@@ -175,8 +175,9 @@ fn total(each: impl Iterator<Item = Scanned>) -> Scanned {
     })
 }
 
-/// Encodes the position after the lines that the groups have returned. Groups that this node doesn't know yet keep
-/// their tails from `before`, because the client would otherwise be sent back to their beginning.
+/// Encodes the position after the lines that the groups have returned. A `Tail` says how far the client has read one
+/// group. For a group that this node doesn't know yet, the tail from `before` is kept, because the client would
+/// otherwise start that group from its beginning again.
 fn position(groups: &[Paged], before: &[Tail]) -> String {
     let unknown = before.iter().skip(groups.len()).copied();
     Vec::from_iter(groups.iter().map(|group| group.tail).chain(unknown)).to_text()
@@ -184,7 +185,7 @@ fn position(groups: &[Paged], before: &[Tail]) -> String {
 
 impl LineApi for Logs {
     fn limits(&self, tenant: &str) -> LineLimits {
-        // Without a view, the write is refused anyway.
+        // The limits don't matter without a view of the cluster, because the write is then refused anyway.
         self.groups
             .services()
             .view
@@ -394,7 +395,7 @@ impl LineApi for Logs {
             let lease = memory.lease_for_part(&caller.tenant, caller.deadline);
             let _ends_wait_when_dropped = lease.cancel_on_drop();
             blocking(move || {
-                // The memory counts twice, because merging shapes copies them.
+                // Reserve twice the memory, because merging shapes copies them.
                 lease.grow_to(2 * groups.iter().map(Shapes::memory_bytes).sum::<usize>() as u64)?;
                 Ok(Patterns::of(groups, search.by_service))
             })

@@ -67,7 +67,8 @@ impl GroupSignal for LineSignal {
     type Response = Response;
     type Deletion = LineSelection;
 
-    /// A stream moves to another group each minute, so that a large one doesn't fill one group.
+    /// Places a line by its stream and its minute. A stream thus moves to another group each minute, so that a large
+    /// stream doesn't fill one group.
     fn placement_key(line: &Line) -> u128 {
         u128::from(line.stream.key()) << 64 | u128::from(line.time_ns / MINUTE_NS)
     }
@@ -84,7 +85,7 @@ impl GroupSignal for LineSignal {
     fn rate_units(lines: &[Line]) -> u64 {
         let metadata = lines.iter().flat_map(|line| &line.metadata);
         let metadata = metadata.map(|(name, value)| name.len() + value.len());
-        // An empty line counts too.
+        // Add 1 per line, so that an empty line counts too.
         lines
             .iter()
             .map(|line| 1 + line.text.len())

@@ -19,7 +19,7 @@ pub(crate) trait Token: Serialize + DeserializeOwned {
     const NAME: &'static str;
 
     fn to_text(&self) -> String {
-        // Numbers can always be encoded.
+        // Encoding can't fail, because a token has only numbers.
         URL_SAFE_NO_PAD.encode(framed::encode(Self::MAGIC, VERSION, self).unwrap_or_default())
     }
 
@@ -41,7 +41,8 @@ impl Token for (Direction, Cursor) {
     const NAME: &'static str = "cursor";
 }
 
-/// The tail of each group, in the order of their ids. A group that had no replica yet is missing.
+/// A position consists of the `Tail` of each group, in the order of the groups' ids. A group that had no replica yet is
+/// missing.
 impl Token for Vec<Tail> {
     const MAGIC: &'static [u8; 4] = b"QLPO";
     const NAME: &'static str = "position";

@@ -23,8 +23,8 @@ const MAX_SEARCHED_SPANS: usize = 100_000;
 const MAX_TRACE_BYTES: usize = 64 << 20;
 /// A page of a trace takes at most this much memory, so that it fits into a response of gRPC.
 pub(crate) const MAX_PAGE_BYTES: usize = 16 << 20;
-/// How many bytes of query memory a read needs for each byte of the trace. It is more than one, because the reader also
-/// holds row groups, and the failed spans beyond the limit on spans.
+/// The number of bytes of query memory that a read needs for each byte of the trace. It is more than one, because the
+/// reader also holds row groups, and keeps error spans beyond the limit on spans.
 const QUERY_BYTES_PER_TRACE_BYTE: u64 = 4;
 
 pub(crate) fn plan(query: &Query) -> Result<Plan, ApiError> {
@@ -48,8 +48,8 @@ pub(crate) fn filter_of(selection: &Selection) -> Result<Filter, ApiError> {
     }
 }
 
-/// Executes a read. A trace is truncated to fit into `query_bytes`, the memory of one query. Otherwise it would fail
-/// every search that comes across it.
+/// Executes a read. A trace is truncated to fit into `query_bytes`, the memory of one query. Otherwise a very large
+/// trace would make every search fail that comes across it.
 pub(crate) fn execute(
     reader: quorate_records::Reader,
     query: &ReadQuery,
@@ -126,8 +126,8 @@ fn encode(spans: &[Span]) -> Blob {
     Blob(encode_spans(&spans.iter().collect::<Vec<_>>()).into())
 }
 
-/// Reads traces until one doesn't fit into `left_bytes`. One reader reads them all, so that a row group with several of
-/// them is decoded once.
+/// Reads traces until a trace doesn't fit into `left_bytes`. All traces are read with the same reader, so that a row
+/// group that holds several of them is decoded only once.
 fn small_traces(
     reader: &Reader,
     ids: &[TraceId],

@@ -1,7 +1,8 @@
-//! Traces in the cluster: spans as a signal of record groups, the service that frontends call, and the metrics from spans.
+//! Traces in the cluster: spans as a signal of record groups, the service that frontends call, and the metrics from
+//! spans.
 //!
-//! The trace id decides which group stores a span, so a trace is in one group unless it ran while groups were added. A
-//! search runs at one replica of each group.
+//! The trace id decides which group stores a span. So a trace is in one group, unless groups were added while the trace
+//! was running. A search runs at one replica of each group.
 
 mod execute;
 mod message;

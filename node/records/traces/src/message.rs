@@ -14,7 +14,7 @@ pub(crate) enum ReadQuery {
     Keys(Selection),
     Values(Vec<Field>, Selection),
     Operations(String, Window),
-    /// Asks for as many of the traces, from the first on, as fit completely into the given bytes of memory.
+    /// Asks for these traces in order, as long as they fit completely into the given number of bytes of memory.
     SmallTraces(Vec<TraceId>, usize),
     Metrics(MetricsQuery),
     TracePage(TraceId, Option<SpanPosition>),

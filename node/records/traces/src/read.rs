@@ -1,4 +1,4 @@
-//! Which groups a read concerns, and how their values are ordered.
+//! Determines which groups a read has to ask, and defines the order of attribute values.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap};
@@ -33,7 +33,7 @@ pub(crate) fn decode_trace(spans: &[u8], omitted: u64) -> Result<Trace, ApiError
 }
 
 impl Node {
-    /// Returns the part of a trace from each group that may have spans of it.
+    /// Returns the parts of a trace, one from each group that may have spans of that trace.
     pub(crate) async fn parts(
         &self,
         caller: &Caller,

@@ -76,7 +76,7 @@ impl Traces {
 
 impl TraceApi for Traces {
     fn limits(&self, tenant: &str) -> SpanLimits {
-        // Without a view, the write is refused anyway.
+        // The limits don't matter without a view of the cluster, because the write is then refused anyway.
         self.node
             .groups
             .services()

@@ -1,4 +1,5 @@
-//! Joins the parts of a trace that is in several groups, because it ran while groups were added.
+//! Joins the parts of a trace that is spread over several groups, because groups were added while the trace was
+//! running.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -170,14 +171,14 @@ fn apply(results: &mut [SearchResult], limit: usize, id: TraceId, verdict: Verdi
     }
 }
 
-/// Whether the trace is within `TRACE_REACH_NS` of a switch, the time from which added groups take spans. If the trace
-/// were in one group, a search would follow it that far, and so across the switch.
+/// Whether the trace is within `TRACE_REACH_NS` of a switch, the time from which added groups take spans. A search
+/// looks that far for further spans of a trace, so it has to look on the other side of the switch too.
 fn is_near_switch(placement: &Placement, found: &Found) -> bool {
     let summary = &found.summary;
     let end_ns = found
         .time_ns
         .max(summary.start_ns.saturating_add(summary.duration_ns));
-    // A search for ids alone leaves the start of the trace at 0.
+    // A search that asks only for ids leaves the start of the trace at 0, so use the time at which the trace was found.
     let start_ns = if summary.start_ns == 0 {
         found.time_ns
     } else {
@@ -238,8 +239,8 @@ impl Node {
         }
         let twice = finds.into_iter().filter(|(_, count)| *count > 1);
         let mut straddling: Vec<TraceId> = twice.map(|(id, _)| id).collect();
-        // Most of these traces have no span in the other group. A response stops at the first trace that doesn't fit,
-        // so the traces after that one are requested again.
+        // Ask the other groups for these traces. Most of the traces have no span there. A response stops at the first
+        // trace that doesn't fit, so the traces after that one are requested again.
         let mut others = Vec::from_iter(others);
         while !others.is_empty() {
             let share = SMALL_TRACES_BYTES / others.len();

@@ -1,4 +1,5 @@
-//! Narrows the suggested tags down by conditions that need whole traces, such as those on the root.
+//! Narrows the suggested tags down by conditions that can be evaluated only on whole traces, such as conditions on the
+//! root span.
 
 use quorate_attribute::Window;
 use quorate_records::StoreError;
@@ -21,7 +22,7 @@ pub(crate) fn narrowed(
     let Some(Ok(Some(traces))) = selection.query.as_deref().map(TagTraces::new) else {
         return Ok(filter);
     };
-    // The span by which a trace is found, such as its root, may start outside of the window.
+    // Widen the window, because the span by which a trace is found, such as its root, may start outside of the window.
     let around = Window {
         start_ns: selection.window.start_ns.saturating_sub(TRACE_REACH_NS),
         end_ns: selection.window.end_ns.saturating_add(TRACE_REACH_NS),

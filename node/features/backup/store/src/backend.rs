@@ -26,7 +26,7 @@ use crate::error::StoreError;
 use crate::object::MAX_OBJECT_BYTES;
 use crate::{bucket, paced};
 
-/// The timeout of a request including all its retries. It also ends the wait for a file system that hangs.
+/// The timeout of a request including all its retries. It also applies to a file system that hangs.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 /// The most characters of a server's error that are reported. A server may respond with a whole page.
 const MAX_DETAIL_CHARS: usize = 600;

@@ -47,8 +47,8 @@ pub struct Collected {
 }
 
 impl BackupStore {
-    /// Returns the next pass if the grace period has elapsed since the last pass. The elapsed time is that which
-    /// [`thin_out`](Self::thin_out) has counted.
+    /// Returns the next pass if the grace period has elapsed since the last pass. Elapsed time is counted by
+    /// [`thin_out`](Self::thin_out).
     pub async fn due_pass(&self) -> Result<Option<Pass>, StoreError> {
         let elapsed_ms = self.catalog().await?.elapsed_ms;
         let version = self.read_version::<Unused>(UNUSED).await?;

@@ -284,7 +284,7 @@ impl BackupStore {
     }
 
     /// Thins the backups that aren't kept, and removes those whose grace period is over. Only the owner may call this.
-    /// `elapsed` is the monotonic time that has passed since the time that earlier calls have counted.
+    /// `elapsed` is an amount of monotonic time, and must not include time that an earlier call has counted.
     pub async fn thin_out(
         &self,
         config: &BackupConfig,

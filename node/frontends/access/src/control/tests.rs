@@ -123,7 +123,7 @@ fn the_token_says_which_tenants_and_the_header_chooses() {
     assert_eq!(admit(&control, WRITE, &[basic]), Ok("a".into()));
 }
 
-/// Checks ACC-3. A write must not get a 401 or a 403, because agents drop their samples on these statuses.
+/// A write must not get a 401 or a 403, because agents drop their samples on these statuses. Checks ACC-3.
 #[test]
 fn samples_are_kept_while_a_token_is_replaced() {
     let control = control(Needed::Always);

@@ -90,7 +90,7 @@ impl Tls {
             }
             let current = own.current.load();
             let now_s = SystemClock.now_ms() / 1_000;
-            // Verify the own certificate every minute. If it was issued under a wrong clock, peers refuse it, and
+            // Verify this node's certificate every minute. If it was issued under a wrong clock, peers refuse it, and
             // nothing else would say why the node is cut off.
             if verified_minute.replace(now_s / 60) != Some(now_s / 60) && now_s < current.expires {
                 let found = verify(&current, &[], now_s).err().map(|error| error.to_string());

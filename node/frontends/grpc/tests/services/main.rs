@@ -272,7 +272,7 @@ async fn a_stream_of_writes_is_answered_until_the_node_stops() {
     assert_eq!(code_of(&status), ErrorCode::ShuttingDown);
 }
 
-/// This matters because an agent keeps its stream open for days.
+/// Each message must be checked, because an agent keeps its stream open for days.
 #[tokio::test]
 async fn a_revoked_token_ends_with_the_next_message_of_a_stream() {
     let served = Served::up().await;

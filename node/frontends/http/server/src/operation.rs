@@ -21,8 +21,8 @@ use crate::routes::route::{READ_ALL, Section, group, route};
 use crate::routes::schema::Schema::Text;
 use crate::{body, response, tenant_links, ui};
 
-/// Reports that the process runs. This says nothing about whether it can serve requests, because a restart wouldn't
-/// help with that.
+/// Reports that the process is running. It doesn't check whether the node can serve requests, because a failed liveness
+/// probe causes a restart, which wouldn't help.
 async fn healthy() -> Response {
     "quorate is healthy.\n".into_response()
 }
@@ -31,8 +31,8 @@ async fn healthy() -> Response {
 /// for.
 async fn ready(State(app): State<App>, uri: http::Uri) -> Response {
     let mut pending = app.backend.pending();
-    // A lost quorum or a lack of room makes all nodes unready at once. A load balancer would then drop them all, and
-    // hide the web UI when it is needed most. So a probe can exclude these reasons.
+    // A lost quorum or a lack of space makes all nodes unready at once. A load balancer would then drop all of them,
+    // and the web UI would be unreachable when it is needed most. So a probe can exclude these reasons.
     if uri.query() == Some("exclude=quorum") {
         let of_all_nodes = [NO_QUORUM, SHARDS_WITHOUT_QUORUM, WRITES_ARE_REFUSED];
         pending.retain(|reason| !of_all_nodes.iter().any(|beginning| reason.starts_with(beginning)));
@@ -89,7 +89,7 @@ pub fn section() -> Section {
             .guard(Need::Nothing, "ready")
             .describe("Check that the node can serve requests", 200, LINE)
             .also_below("/alertmanager")
-            // Loki's senders, such as Vector, ask here before they write.
+            // Senders for Loki, such as Vector, check these paths before they write.
             .also_at(&["/ready", "/logs/ready"])
             .details(
                 "A node is ready while it can write to every shard and read it linearizably. Otherwise it returns 503, with a \

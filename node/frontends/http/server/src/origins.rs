@@ -21,7 +21,7 @@ pub(super) fn add_headers_for_writes(origin: HeaderValue, headers: &mut HeaderMa
             "Authorization, Content-Encoding, Content-Type, X-Scope-OrgID",
         ),
         ("access-control-expose-headers", "Retry-After"),
-        // Otherwise nearly each batch has a preflight of its own.
+        // Let browsers cache the preflight. Otherwise nearly every batch would need its own.
         ("access-control-max-age", "600"),
     ] {
         headers.insert(name, HeaderValue::from_static(value));
@@ -32,7 +32,8 @@ pub(super) fn add_headers_for_writes(origin: HeaderValue, headers: &mut HeaderMa
 #[derive(Debug)]
 pub(super) enum Origins {
     All,
-    /// `None` matches nothing. It stands for an invalid pattern, which the configuration check rules out.
+    /// The origins that match a pattern. `None` matches nothing, and stands for an invalid pattern, which the
+    /// configuration check rules out.
     Matching(Option<GoRegex>),
 }
 
@@ -49,7 +50,7 @@ impl Origins {
         !origin.is_empty() && self.allowed_origin(origin).is_some()
     }
 
-    /// Like [`Origins::contains`], but the pattern for all origins matches only localhost.
+    /// Like [`Origins::contains`], except that the pattern that allows all origins matches only localhost here.
     pub(super) fn lists(&self, origin: &HeaderValue) -> bool {
         match self {
             Origins::All => {

@@ -1,4 +1,5 @@
-//! Request parameters of the query API: form and URL merged, times and durations as Prometheus reads them.
+//! The request parameters of the query API. Parameters from the form and from the URL are merged, and times and
+//! durations are parsed as in Prometheus.
 
 use std::time::Duration;
 
@@ -19,13 +20,14 @@ pub const MAX_POINTS: i64 = 11_000;
 /// The maximum number of parameters in a request.
 const MAX_PARAMETERS: usize = 10_000;
 
-/// All parameters of a request. Those of the body come first, so they win where only one value is read.
+/// All parameters of a request. The parameters of the body come first, so they take precedence if only one value is
+/// read.
 #[derive(Debug, Default)]
 pub struct Params {
     pairs: Vec<(String, String)>,
-    /// Whether the response must not come from a cache, nor go there.
+    /// Whether the response must neither be read from a cache nor be stored in one.
     no_store: bool,
-    /// What the request's texts are charged to.
+    /// The charges for the memory of the request's texts. They are released when the parameters are dropped.
     _charges: Vec<Charge>,
 }
 
@@ -68,7 +70,7 @@ impl Params {
         }
     }
 
-    /// The first value of a parameter; an empty one counts as none.
+    /// Returns the first value of a parameter. An empty value counts as missing.
     pub fn get(&self, name: &str) -> Option<&str> {
         let first = self.pairs.iter().find(|(key, _)| key == name)?;
         Some(first.1.as_str()).filter(|value| !value.is_empty())
@@ -83,12 +85,12 @@ impl Params {
             .collect()
     }
 
-    /// A time that must be there.
+    /// Returns a required time parameter, in Unix milliseconds.
     pub fn time(&self, name: &str) -> Result<i64, ApiError> {
         parse_time_ms(self.get(name).unwrap_or_default()).map_err(|message| invalid(name, &message))
     }
 
-    /// A time with a default.
+    /// Returns a time parameter in Unix milliseconds, or `default_ms` if it is missing.
     pub fn time_or(&self, name: &str, default_ms: i64) -> Result<i64, ApiError> {
         let Some(text) = self.get(name) else {
             return Ok(default_ms);
@@ -138,8 +140,8 @@ impl Params {
         Ok(Duration::from_millis(u64::try_from(requested_ms).unwrap_or(0)).min(max))
     }
 
-    /// Returns `lookback_delta` in milliseconds. As in Prometheus, the configured value applies unless this one is
-    /// above 0.
+    /// Returns `lookback_delta` in milliseconds. As in Prometheus, the parameter applies only if it is above 0.
+    /// Otherwise the configured value applies.
     pub fn lookback_ms(&self) -> Result<Option<i64>, ApiError> {
         let Some(text) = self.get("lookback_delta") else {
             return Ok(None);
@@ -226,7 +228,8 @@ fn bad_data(message: String) -> ApiError {
     ApiError::new(ErrorCode::BadData, message)
 }
 
-/// Seconds as a float, RFC 3339, or one of the two texts that Prometheus writes for its extreme times.
+/// Parses a time into Unix milliseconds. The text is either seconds as a float, RFC 3339, or one of the two texts that
+/// Prometheus writes for its minimum and maximum time.
 pub fn parse_time_ms(text: &str) -> Result<i64, String> {
     let unreadable = || format!("cannot parse {text:?} to a valid timestamp");
     if let Ok(seconds) = text.parse::<f64>() {
@@ -248,8 +251,8 @@ pub fn parse_time_ms(text: &str) -> Result<i64, String> {
     date_ms(text).ok_or_else(unreadable)
 }
 
-/// Parses RFC 3339 up to the last second of the year 9999, which some clients use to mean for ever. A `jiff::Timestamp`
-/// ends a day before that.
+/// Parses RFC 3339 up to the last second of the year 9999, which some clients use to mean "forever". The range of
+/// `jiff::Timestamp` ends a day before that.
 fn date_ms(text: &str) -> Option<i64> {
     let pieces = Pieces::parse(text).ok()?;
     let offset = pieces.to_numeric_offset()?;

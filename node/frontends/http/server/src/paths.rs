@@ -1,4 +1,4 @@
-//! Paths as clients write them.
+//! Normalizes, rewrites and redirects the paths that clients send.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ fn sent_path<'a>(extensions: &'a Extensions, uri: &'a Uri) -> &'a str {
     extensions.get::<SentPath>().map_or(uri.path(), |sent| &sent.0)
 }
 
-/// Returns the address of `path` relative to that of the request. Such an address works behind a proxy that strips a
+/// Returns the URL of `path` relative to the URL of the request. A relative URL works behind a proxy that strips a
 /// prefix, and can't name another host.
 pub(super) fn relative(extensions: &Extensions, uri: &Uri, path: &str) -> String {
     let depth = sent_path(extensions, uri).matches('/').count().saturating_sub(1);
@@ -61,7 +61,8 @@ pub(super) async fn strip_prefix(
     let Some(path) = proxy.below(request.uri().path()).map(str::to_owned) else {
         return Ok(request);
     };
-    // Otherwise a request for /q/q/api/v1/admin/ would get past a proxy that strips /q and guards /q/api/v1/admin/.
+    // Refuse the admin API below an implicit prefix. Otherwise a request for /q/q/api/v1/admin/ would get past a proxy
+    // that strips /q and guards /q/api/v1/admin/.
     if path.starts_with(GUARDED) && !proxy.keeps_prefix {
         let text = "the admin API is below a prefix only if http_route_prefix names it\n";
         return Err((StatusCode::NOT_FOUND, text).into_response());
@@ -95,7 +96,8 @@ fn settle(mut request: Request) -> Result<Request, Response> {
     let path = uri.path();
     let sent = sent_path(extensions, uri);
     let to = |status, path| Err(redirect(status, &relative(extensions, uri, path), uri));
-    // A proxy that guards the admin API by its path has to see the canonical path.
+    // Redirect instead of rewriting, because a proxy that guards the admin API by its path has to see the canonical
+    // path.
     if path != sent && path.starts_with(GUARDED) {
         return to(StatusCode::PERMANENT_REDIRECT, path);
     }

@@ -30,7 +30,7 @@ fn revisions(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Revisions>
     }
     let mut revisions = Vec::new();
     for tag in list.split(',').map(str::trim) {
-        // A proxy that compresses a response makes its tag weak, and the revision is still the same.
+        // Accept weak tags too. A proxy that compresses a response makes its tag weak, but the revision stays the same.
         let quoted = tag.strip_prefix("W/").unwrap_or(tag);
         let Some(text) = quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) else {
             let what = format!("expected {name}: * or an ETag with its double quotes, found `{tag:.100}`");

@@ -6,7 +6,7 @@ use super::long_uri::escaped;
 
 #[derive(Debug)]
 pub(super) struct Proxy {
-    /// The path below which every route is served too, such as `/quorate`. Empty if there is none.
+    /// The additional path prefix below which every route is served, such as `/quorate`. Empty if there is none.
     prefix: String,
     /// Whether `http_route_prefix` names the prefix. Otherwise it is the path of the external URL, which a proxy may
     /// strip.
@@ -44,7 +44,8 @@ impl Proxy {
         &self.prefix
     }
 
-    /// What follows the prefix in `path`: nothing, or a path. `None` if `path` isn't below a prefix.
+    /// Returns the rest of `path` after the prefix, which is either empty or a path. Returns `None` if `path` isn't
+    /// below a prefix.
     pub(super) fn below<'a>(&self, path: &'a str) -> Option<&'a str> {
         let rest = path
             .strip_prefix(&self.prefix)

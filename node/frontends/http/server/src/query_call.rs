@@ -48,7 +48,7 @@ pub async fn read_call(app: &App, request: Request) -> Result<(QueryCall, Durati
     ))
 }
 
-/// Ends `work` at the deadline of a request with this timeout.
+/// Runs `work`, and cancels it at the deadline of a request with this timeout.
 pub async fn within<T>(
     deadline: Instant,
     timeout: Duration,
@@ -61,7 +61,7 @@ pub async fn within<T>(
     })
 }
 
-/// The parameters of a request that needs nothing else of the node.
+/// Reads only the parameters of a request, for handlers that don't need the node's APIs.
 pub async fn params(app: &App, request: Request) -> Result<Params, ApiError> {
     let (parts, body) = request.into_parts();
     read_params(app, &parts, body).await
@@ -94,7 +94,7 @@ async fn read_form(app: &App, headers: &HeaderMap, body: Body) -> Result<(Bytes,
         .and_then(|value| value.to_str().ok())
         .unwrap_or_default();
     let media = content_type.split(';').next().unwrap_or_default().trim();
-    // As in Prometheus, any other body holds no parameters; those of the URL count nevertheless.
+    // As in Prometheus, a body that is not a form holds no parameters. The parameters of the URL still count.
     let is_form = media.eq_ignore_ascii_case("application/x-www-form-urlencoded");
     Ok((if is_form { bytes } else { Bytes::new() }, charge))
 }
@@ -109,7 +109,7 @@ pub async fn check_matches(tenant: &str, matches: Vec<String>) -> Result<(), Api
     Ok(())
 }
 
-/// Says which parameter could not be understood.
+/// Adds the name of the invalid parameter to an error.
 pub fn about(error: ApiError, parameter: &str) -> ApiError {
     match error.code {
         ErrorCode::BadData => invalid(parameter, &error.message),

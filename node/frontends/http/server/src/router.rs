@@ -20,7 +20,7 @@ use crate::rpc::{CountedAs, Rpc};
 use crate::{admission, fallback, paths};
 
 impl App {
-    /// Every route, for paths as clients write them.
+    /// Returns the router for all routes. It normalizes a request's path before routing it.
     pub(crate) fn router(&self, sections: Vec<Section>) -> Router {
         let proxy = &self.limits.proxy;
         let mut routes = self.routes(sections);
@@ -35,7 +35,7 @@ impl App {
         Router::new().fallback_service(tidy.layer(routes))
     }
 
-    /// Every route, for its exact paths.
+    /// Returns a router that serves all routes at their exact paths only.
     pub fn routes(&self, sections: Vec<Section>) -> Router {
         let routes = Vec::from_iter(sections.into_iter().flat_map(|section| section.routes));
         let for_pages = routes.iter().filter(|route| route.is_for_write_origins);
@@ -123,7 +123,8 @@ async fn add_headers(
             && app.limits.write_origins.contains(origin)
     });
     if let Some(origin) = &writer {
-        // Such a page must not write with the session of somebody who visits it.
+        // Remove the cookies, because a page of another origin must not write with the session of a person who visits
+        // it.
         if !app.limits.proxy.is_own(origin.as_bytes()) {
             request.headers_mut().remove(COOKIE);
         }

@@ -1,5 +1,5 @@
-//! Routes whose requests name their operation in the body, so that the path says too little for the audit log and the
-//! request metrics.
+//! Supports routes whose requests name their operation in the body (RPC routes). Their path alone isn't specific enough
+//! for the audit log and the request metrics.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -16,15 +16,15 @@ use crate::body;
 
 /// The largest body that is parsed before its sender is known.
 const MAX_NAMED_BYTES: usize = 16 << 10;
-/// How long admission waits for such a body.
+/// How long admission waits for the body of an RPC request.
 const BODY_WAIT: Duration = Duration::from_secs(1);
 
-/// What admission needs to know of such a protocol.
+/// The functions that admission needs for an RPC route.
 #[derive(Clone, Copy)]
 pub struct Rpc {
-    /// The operation that a body asks for, if it is a known one.
+    /// Returns the operation that a body asks for, if that operation is known.
     pub operation: fn(&[u8]) -> Option<&'static str>,
-    /// The response to a request with these headers that was not admitted.
+    /// Builds the response to a request that was not admitted, given the request's headers.
     pub refusal: fn(&HeaderMap, &ApiError) -> Response,
 }
 
@@ -42,8 +42,8 @@ pub struct CountedAs {
 struct Operation(&'static str);
 
 impl Rpc {
-    /// Notes the operation in the request. It looks only at the first piece of the body, which the connection has buffered
-    /// anyway, so a client without a credential takes no memory from others.
+    /// Finds the operation in the body, and records it in the request's extensions. Only the first piece of the body is
+    /// examined, which the connection has buffered anyway. So a client without a credential can't use up memory.
     pub(crate) async fn name_operation(self, request: Request) -> Request {
         if request.headers().contains_key(EXPECT) {
             return request;
@@ -70,7 +70,7 @@ impl Rpc {
     }
 }
 
-/// The path of a request for the record of a refusal, with its operation if it has one.
+/// Returns the path of a request for the record of a refusal, with the request's operation if it has one.
 pub(crate) fn audited_path<'a>(uri: &'a Uri, extensions: &Extensions) -> Cow<'a, str> {
     match extensions.get::<Operation>() {
         Some(Operation(name)) => format!("{} {name}", uri.path()).into(),

@@ -1,4 +1,5 @@
-//! Accepts HTTP connections up to a limit, cuts off those whose client stalls, and closes them gracefully at shutdown.
+//! Accepts HTTP connections up to a limit, drops connections whose client stalls, and closes all connections gracefully
+//! at shutdown.
 
 use std::io;
 use std::pin::Pin;
@@ -134,9 +135,9 @@ async fn connection(
             loop {
                 match tokio::time::timeout(CLOSE_TIMEOUT, &mut connection).await {
                     Ok(outcome) => break outcome,
-                    // A response is on its way.
+                    // Keep waiting, because a response is still being produced or sent.
                     Err(_) if slot.is_busy() || unsent.load(Ordering::Relaxed) => {}
-                    // Only part of a request's headers has arrived, and the rest may never come.
+                    // Close the connection. Only part of a request's headers has arrived, and the rest may never come.
                     Err(_) => return,
                 }
             }
@@ -157,7 +158,8 @@ async fn connection(
     }
 }
 
-/// Responds to a request, unless all connections are busy and this one is beyond their bound.
+/// Responds to a request. The request is refused if its connection is beyond the limit and all other connections are
+/// busy.
 fn respond(
     slot: &Arc<Connection>,
     remote: Arc<Remote>,
@@ -202,7 +204,7 @@ fn respond(
 async fn refuse_overloaded(error: &ApiError, request: Request<Incoming>) -> Response<Body> {
     let (head, body) = request.into_parts();
     body::refuse(&head.headers, Body::new(body)).await;
-    // These paths may have a prefix.
+    // Match the end of the path, because these paths may have a prefix.
     let writes = ["/api/v1/write", "/api/v1/push", "/api/v1/receive"];
     let mut response = if writes.iter().any(|path| head.uri.path().ends_with(path)) {
         response::refused(error)
@@ -314,7 +316,7 @@ mod tests {
         let error = guarded.write_all(b"more").await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
         assert_eq!(started.elapsed().as_secs(), 30);
-        // Whoever reads, however slowly, keeps the connection.
+        // A client that keeps reading, however slowly, keeps its connection.
         let mut buffer = [0; 10];
         far.read_exact(&mut buffer).await.unwrap();
         guarded.write_all(b"abc").await.unwrap();

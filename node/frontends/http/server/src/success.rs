@@ -13,9 +13,9 @@ use crate::response::to_json;
 
 /// The media type of JSON.
 pub const JSON: &str = "application/json";
-/// The size from which a piece of a body is sent.
+/// The size at which a piece of a body is sent.
 const PIECE_BYTES: usize = 64 << 10;
-/// Carries the warning of a body that has no field for it.
+/// The header that carries a warning if the body has no field for it.
 const WARNING_HEADER: &str = "quorate-warning";
 
 /// A successful response. Its body is produced while the client reads it.
@@ -76,8 +76,8 @@ impl Success {
         }
     }
 
-    /// Returns the JSON of a large response. Until it is sent, `charge` covers the JSON instead of the data that it was
-    /// made from.
+    /// Returns a large response as JSON. `charge`, which was taken for the source data, is grown to cover the JSON, and
+    /// is held until the response is sent.
     pub fn charged_json(body: &impl Serialize, mut charge: ResponseCharge) -> Result<Success, ApiError> {
         let body = to_json(body)?.into_bytes();
         charge.grow((body.len() as u64).saturating_sub(charge.bytes()))?;

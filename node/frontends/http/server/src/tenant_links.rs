@@ -1,4 +1,5 @@
-//! `/tenants/NAME/…`, where the links in a tenant's notifications begin. It redirects to the web UI with that tenant.
+//! Redirects `/tenants/NAME/…` to the web UI with that tenant selected. The links in a tenant's notifications begin
+//! with this path.
 
 use axum::extract::{Path, Request};
 use axum::response::{IntoResponse as _, Response};

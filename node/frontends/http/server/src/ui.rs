@@ -20,7 +20,8 @@ use quorate_runtime::off_worker;
 use super::app::App;
 use super::body;
 
-/// Allows only the web UI's own scripts and styles, and requests only to this node, so a label value can't run code.
+/// The Content Security Policy. It allows only the web UI's own scripts and styles, and requests only to this node, so
+/// a label value can't run code.
 const POLICY: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
      base-uri 'none'; form-action 'none'; frame-ancestors 'none'",

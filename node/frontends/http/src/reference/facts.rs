@@ -133,7 +133,7 @@ pub(crate) fn body_schema(body: Body) -> Option<Schema> {
     }
 }
 
-/// Whether a parameter is one of those that the reference lists once.
+/// Whether a parameter is one of the read options, which the reference lists only once.
 pub(super) fn is_read_option(parameter: &Parameter) -> bool {
     let is_same = |option: &Parameter| (option.name, option.meaning) == (parameter.name, parameter.meaning);
     READ_OPTIONS.iter().any(is_same)

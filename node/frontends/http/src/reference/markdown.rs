@@ -14,7 +14,7 @@ use super::facts::{
 };
 use super::schemas::{Schemas, alternatives, required, type_name};
 
-/// A longer object gets a line for each field.
+/// The maximum length of an object that is written on one line. A longer object gets a line for each field.
 const MAX_INLINE_CHARS: usize = 80;
 
 /// The text of `http-api.md`.
@@ -68,7 +68,7 @@ fn code<T: AsRef<str>>(words: impl IntoIterator<Item = T>, separator: &str) -> S
 fn errors() -> [String; 3] {
     let rows = STATUSES.iter().map(|(status, meaning)| {
         let codes = ErrorCode::ALL.iter().filter(|code| code.http() == *status);
-        // Only peers can belong to another cluster, and they don't use HTTP.
+        // Leave `WrongCluster` out. Only peers can belong to another cluster, and they don't use HTTP.
         let codes = codes.filter(|code| **code != ErrorCode::WrongCluster);
         let kinds: BTreeSet<_> = codes.map(|code| code.prometheus_type()).collect();
         vec![status.to_string(), code(kinds, ", "), (*meaning).to_owned()]

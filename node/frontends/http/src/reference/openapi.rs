@@ -61,7 +61,7 @@ pub(crate) fn openapi(sections: &[Section]) -> String {
         openapi: "3.1.0",
         info: json!({
             "title": "Quorate HTTP API",
-            // The version in the paths. The API only grows, so it does not follow releases.
+            // This is the version in the paths. It doesn't change with releases, because the API is only ever extended.
             "version": "1",
             "description": "Every node serves all routes. `x-role` is the role that an operation needs.",
             "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"},
@@ -102,7 +102,7 @@ fn components(schemas: &Schemas, responses: Map<String, Value>) -> Value {
     })
 }
 
-/// `get_api_v1_query` for `GET /api/v1/query`.
+/// Returns the id of an operation, such as `get_api_v1_query` for `GET /api/v1/query`.
 fn operation_id(method: &str, path: &str) -> String {
     let words = path
         .split(|sign: char| !sign.is_ascii_alphanumeric())

@@ -11,7 +11,7 @@ use super::*;
 enum Needs {
     Nothing,
     Login,
-    /// A scope for a tenant, or for all.
+    /// A scope for one tenant, or for all tenants.
     Scope(&'static str),
 }
 use Needs::{Login, Nothing, Scope};
@@ -207,7 +207,7 @@ fn each_route_lets_in_who_has_its_role_and_nobody_else() {
         let is_write = matches!(needs, Scope(scope) if scope.starts_with("write"));
         let missing = match needs {
             Nothing if route.1.ends_with("/ping") => 204,
-            // The link is unknown, and nobody can sign in at this node.
+            // These give 404, because the calendar link is unknown, and this node has no sign-in.
             Nothing if route.1.starts_with("/calendars/") || route.1.starts_with("/sign-in") => 404,
             Nothing => 200,
             _ => 401,
@@ -217,7 +217,7 @@ fn each_route_lets_in_who_has_its_role_and_nobody_else() {
             missing,
             "{route:?} without a credential"
         );
-        // Senders keep their samples while somebody corrects the credential.
+        // A write gets a 503, so that senders keep their samples while somebody corrects the credential.
         let wrong = if is_write { 503 } else { missing };
         for credential in [&expired, &foreign, "Bearer x", "Basic x"] {
             assert_eq!(
@@ -254,7 +254,7 @@ pub(super) fn paths(router: &impl std::fmt::Debug) -> Vec<String> {
     paths.map(|path| path.replace(['{', '}', '*'], "")).collect()
 }
 
-/// Covers also the paths and methods that the table above lacks. Checks ACC-1.
+/// Also covers the paths and methods that the table above lacks. Checks ACC-1.
 #[test]
 fn no_route_is_open_unless_the_table_says_so() {
     let server = server();
@@ -358,14 +358,15 @@ fn pages_of_other_sites_change_nothing() {
             "{header}: {value}"
         );
     }
-    // A proxy may give the node another name than the browser knows.
+    // Behind a proxy, the node may get a different host name than the browser has in the origin.
     let headers = [
         ("authorization", admin.as_str()),
         ("origin", "https://proxy"),
         ("quorate-page", "1"),
     ];
     assert_eq!(server.post(delete, &headers, &[]).status, 204);
-    // Nobody has to log in here, but a browser may reach what strangers don't.
+    // This node needs no login. It still refuses foreign pages, because a browser may reach nodes that strangers can't
+    // reach.
     let open = self::server();
     let foreign = [("origin", "http://evil.example")];
     assert_eq!(open.post(delete, &foreign, &[]).status, 403);
@@ -430,7 +431,7 @@ fn pages_of_write_origins_may_send_otlp_and_zipkin_and_nothing_else() {
             }
         }
     }
-    // The origin is not a credential, and the page can read the refusal.
+    // An allowed origin doesn't replace a credential. The page can still read the refusal.
     let mut tokens = Tokens::new();
     token(&mut tokens, "write@a", NOW_MS + 1);
     server.access.set_tokens(tokens);

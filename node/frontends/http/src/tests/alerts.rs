@@ -571,8 +571,8 @@ fn lists_of_rules_and_alerts_can_be_cut_and_then_have_totals() {
     );
 }
 
-/// Returns a server with a rule group for each name. A group has its name in the label `team`, and one alerting rule
-/// that was never evaluated.
+/// Returns a server with a rule group for each name. Each group has its name in the label `team`, and has one alerting
+/// rule that was never evaluated.
 fn with_groups(names: &[&str]) -> Server {
     let group = |name: &&str| LoadedGroup {
         namespace: "file".into(),

@@ -1,4 +1,4 @@
-//! What all requests have in common: connections, and a node that comes and goes.
+//! Tests what all requests have in common: their connections, and a node that starts and stops.
 
 use std::time::Instant;
 
@@ -144,7 +144,8 @@ fn a_write_says_for_how_long_its_connection_was_idle() {
 #[test]
 fn idle_connections_make_room_the_longest_idle_first() {
     let server = server_with(|config| config.http_max_connections = 3);
-    // Open a connection and use it, then a silent one and one with half a request, and then use the first again.
+    // Open a connection and use it. Then open a silent connection, and a connection with half a request. Then use the
+    // first connection again.
     let used = server.raw("");
     assert!(is_healthy(&used));
     let silent = server.raw("");
@@ -163,7 +164,7 @@ fn idle_connections_make_room_the_longest_idle_first() {
     let metrics = server.get("/metrics");
     let line = "quorate_http_connections_closed_idle_total ";
     let closed = metrics.text().lines().find_map(|found| found.strip_prefix(line));
-    // The connection that asks for the metrics closes another one.
+    // The request for the metrics needs a connection too, and so closes one more idle connection.
     assert_eq!(closed, Some("3"), "{}", metrics.text());
 }
 

@@ -12,7 +12,7 @@ const BULK: &str = "/elasticsearch/_bulk";
 const ONE: &str = "{\"create\":{}}\n{\"message\":\"a\",\"team\":\"t\"}\n";
 const MIXED: &str = "{\"index\":{\"_index\":\"i\",\"_id\":\"\\\"\"}}\n{}\n{\"delete\":{\"_id\":\"2\"}}\n";
 
-/// Every response has the header that clients look for, and every error is plain text.
+/// Sends a request. Asserts that the response has the header that clients look for, and that an error is plain text.
 fn send(server: &Server, (method, path): (&str, &str), headers: &[(&str, &str)], body: &[u8]) -> Reply {
     let mut request = http::Request::builder().method(method).uri(server.url(path));
     for (name, value) in headers {
@@ -165,7 +165,7 @@ fn rsyslog_gets_no_complete_503() {
     *stored.failure.lock() = Some(ApiError::new(ErrorCode::Overloaded, "later"));
     let began = std::time::Instant::now();
     let broken = response();
-    // rsyslog would retry at once.
+    // The failure is delayed, because rsyslog would otherwise retry at once.
     assert!(began.elapsed() >= std::time::Duration::from_secs(1));
     let lacks_its_end = broken.contains("chunked") && !broken.ends_with("\r\n0\r\n\r\n");
     assert!(broken.is_empty() || lacks_its_end, "{broken}");

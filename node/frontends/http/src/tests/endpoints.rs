@@ -51,7 +51,7 @@ fn exemplars_are_answered_as_prometheus_does() {
     let reply = server.post(path, &form, b"query=a");
     assert_eq!(reply.text(), expected);
     assert!(server.fake.asked.lock().pop().unwrap().starts_with("acme "));
-    // No selector, no data.
+    // A query without a selector returns no data.
     let reply = server.get(&format!("{path}?query=1"));
     assert_eq!((reply.status, reply.text()), (204, ""));
     let reply = server.get(&format!("{path}?query=a&start=2&end=1"));
@@ -187,7 +187,7 @@ fn a_remote_read_that_is_none_is_refused() {
     let server = server();
     let reply = server.post("/api/v1/read", &[], b"junk");
     assert_eq!(reply.status, 400);
-    // The error is plain text, which a Prometheus that reads remotely puts into its own error.
+    // The error is plain text, because Prometheus quotes the body in its own error when a remote read fails.
     assert!(
         reply.text().contains("not a valid snappy block"),
         "{}",

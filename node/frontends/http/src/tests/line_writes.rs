@@ -75,7 +75,7 @@ fn lines_are_stored_from_each_path_format_and_compression() {
             ),
             ("zlib", packed(ZlibEncoder::new(&*body, Compression::fast()))),
             ("x-snappy-framed", packed(snap::read::FrameEncoder::new(&*body))),
-            // In Loki's push, this header names the block that is a part of the format.
+            // Loki's format is already compressed with snappy, so for Loki this header means no further compression.
             (
                 "snappy",
                 if protocol == "loki" {

@@ -1,4 +1,4 @@
-//! The tests of the Model Context Protocol that need a socket. Its own crate tests the rest.
+//! The tests of the Model Context Protocol that need a socket. The other tests are in the protocol's own crate.
 
 use super::*;
 
@@ -38,7 +38,7 @@ fn a_client_that_leaves_cancels_its_tool() {
             std::thread::yield_now();
         }
     };
-    // A tool holds the node's APIs for as long as it runs.
+    // A running tool holds a reference to the node's APIs, so the reference count shows when it runs.
     wait_until("the tool begins", &|| Arc::strong_count(&server.fake) > holders);
     drop(stream);
     wait_until("the tool ends", &|| Arc::strong_count(&server.fake) == holders);

@@ -1,4 +1,4 @@
-//! The responses that agents get, and what they do then.
+//! Checks the responses that agents get, against how the agents react to them.
 
 use flate2::Compression;
 use flate2::read::{GzEncoder, ZlibEncoder};
@@ -6,15 +6,15 @@ use quorate_access::Tokens;
 
 use super::*;
 
-/// A sample of value 7, and what its senders do with a response.
+/// A request of one protocol with a sample of value 7, and how the protocol's senders react to responses.
 struct Sender {
     /// The suffix of the protocol's paths.
     path: &'static str,
     body: &'static str,
-    /// Statuses after which every known client sends again.
+    /// The statuses after which every known client retries.
     resends_after: &'static [u16],
     stored: u16,
-    /// Status and words of the response when some samples are refused for good.
+    /// The status of the response, and words in its body, when some samples are permanently refused.
     partly: (u16, &'static str),
 }
 
@@ -95,7 +95,7 @@ const COLLECTD: Sender = Sender {
 };
 const JSON: (&str, &str) = ("content-type", "application/json");
 
-/// Each route, with what its path needs.
+/// Returns each path of the write protocols, with the `Sender` for that path.
 fn routes() -> impl Iterator<Item = (String, &'static Sender)> {
     let section = sections()
         .into_iter()
@@ -150,7 +150,7 @@ fn no_sender_drops_what_could_still_be_stored() {
             let reply = send();
             assert!(sender.resends_after.contains(&reply.status), "{path} {code:?}");
             assert_eq!(reply.header("retry-after"), "2", "{path} {code:?}");
-            // With these words, Telegraf drops a batch whatever the status.
+            // The response must not say "partial write", because Telegraf then drops the batch whatever the status.
             assert!(reply.text().contains("later") && !reply.text().contains("partial write"));
         }
     }
@@ -257,7 +257,7 @@ fn every_route_needs_a_token_and_finds_it_where_its_clients_put_it() {
         greetings.map(|path| server.get(path).status),
         [204, 200, 401, 401]
     );
-    // Prometheus's GET and Datadog's POST share this path, but not their roles.
+    // Prometheus's GET and Datadog's POST share this path, but need different roles.
     let shared = |token: &str| format!("/api/v1/metadata?p={token}");
     assert_eq!(server.get(&shared(&reader)).status, 401);
     assert_eq!(server.post(&shared(&reader), &[], b"{}").status, 403);

@@ -65,7 +65,7 @@ fn forms_are_merged_with_the_url() {
     };
     assert_eq!(*server.fake.asked.lock(), [format!("t {params:?}")]);
     let json = [("content-type", "application/json")];
-    // A body of another type holds no parameters, those of the URL count.
+    // A body of another type holds no parameters, so only the parameters of the URL count.
     let reply = server.post(
         "/api/v1/query_range?query=up&start=1&end=2&step=1",
         &json,

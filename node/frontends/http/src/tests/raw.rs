@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// The responses to bytes that end their connection.
+/// Sends raw bytes after which the server closes the connection, and returns all responses.
 fn answers(server: &Server, sent: &[u8]) -> String {
     let mut stream = server.raw("");
     stream.write_all(sent).unwrap();
@@ -150,7 +150,7 @@ fn no_route_refuses_with_an_empty_body() {
                     .method(method)
                     .uri(server.url(&path))
                     .header("content-encoding", encoding)
-                    // A connection ends after a body that its route didn't read.
+                    // Don't reuse the connection, because the server closes it if the route didn't read the body.
                     .header("connection", "close");
                 let body = if method.starts_with('P') { "{" } else { "" };
                 let reply = Server::read(server.agent.run(request.body(body).unwrap()));

@@ -1,4 +1,4 @@
-//! The generated reference is up to date, and true.
+//! Checks that the generated reference is up to date, and agrees with real responses.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -87,7 +87,7 @@ fn responses_have_the_documented_status_and_shape() {
                 url = url.replace(&format!("{{{name}}}"), value) + &format!("&{name}={value}");
             }
             for method in route.methods.iter().map(|method| method_name(*method)) {
-                // A connection ends after a body that its route didn't read.
+                // Don't reuse the connection, because the server closes it if the route didn't read the body.
                 let request = http::Request::builder()
                     .method(method)
                     .uri(&url)
@@ -98,7 +98,7 @@ fn responses_have_the_documented_status_and_shape() {
                     successes += 1;
                     body_schema(description.response)
                 } else if path == "/api/v1/status/cluster" {
-                    // The fake node is part of no cluster, and says so.
+                    // The fake node is not part of a cluster, so this route returns an error.
                     error_schema(&section, route, reply.status)
                 } else if error_statuses(route).contains(&reply.status) {
                     error_schema(&section, route, reply.status)

@@ -27,7 +27,7 @@ fn browsers_get_the_web_ui_and_scripts_get_text() {
     let page = get(&server, "/", &[("accept", BROWSER)]);
     assert_eq!(page.header("content-type"), "text/html; charset=utf-8");
     assert!(page.text().contains("./app.js"), "{}", page.text());
-    // These paths are released. Views that are added later are checked as well.
+    // These paths are part of a release, and must keep working. Views that are added later are checked as well.
     let released = [
         "/explore",
         "/hosts",

@@ -56,7 +56,7 @@ fn a_write_is_204_and_reaches_the_node_decoded() {
 fn what_cant_be_read_is_refused_by_its_kind() {
     let server = server();
     let of_2 = compressed(&[0x22, 0]);
-    // Declares 4 GiB.
+    // This snappy header declares a decompressed size of 4 GiB.
     let bomb = [0xff, 0xff, 0xff, 0xff, 0x0f, 0];
     for (body, status, name) in [
         (&b"junk"[..], 400, "bad_data: "),

@@ -1,4 +1,4 @@
-//! What the trace APIs ask of the node, whatever their formats.
+//! The calls that the trace APIs make to the node, independently of their formats.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(super) struct Call {
 pub(super) struct Fetched {
     pub(super) traces: Vec<(TraceId, Trace)>,
     pub(super) unknown: Vec<TraceId>,
-    /// Why traces are missing.
+    /// Warnings that say why some traces are missing.
     pub(super) warnings: Vec<String>,
     pub(super) charge: ResponseCharge,
 }
@@ -77,7 +77,8 @@ pub(super) async fn respond<R: Future<Output = Result<Success, ApiError>>>(
 }
 
 impl Call {
-    /// The warnings that may be in a body of Tempo's API. Grafana refuses a field that Tempo lacks, so only the web UI gets them.
+    /// Returns the warnings to put in a response body of Tempo's API. Only the web UI gets any, because Grafana refuses
+    /// a field that Tempo lacks.
     pub(super) fn tempo_body_warnings<'a>(&self, warnings: &'a [String]) -> &'a [String] {
         if self.is_of_web_ui { warnings } else { &[] }
     }
@@ -100,7 +101,7 @@ impl Call {
         Ok(trace)
     }
 
-    /// One trace, which is empty if it is unknown, and the charge for its memory.
+    /// Returns one trace, and the charge for its memory. An unknown trace is returned as empty.
     pub(super) async fn trace(&self, id: TraceId) -> Result<(Trace, ResponseCharge), ApiError> {
         let trace = self.adjusted(self.apis.traces.trace(&self.caller, id, self.read).await?)?;
         let charge = self
@@ -178,7 +179,7 @@ impl Call {
         let found = self.apis.traces.search(&caller, search, self.read).await?;
         let ids = found.traces.iter().map(|found| found.summary.trace_id);
         let mut fetched = self.traces(ids.collect()).await?;
-        // The unknown traces were deleted or have expired since the search.
+        // Don't report unknown traces. They were deleted or have expired since the search.
         fetched.unknown.clear();
         fetched.warnings.extend(search_warnings(&found));
         Ok(fetched)

@@ -29,7 +29,7 @@ use super::response::{JaegerError, JaegerOperation, JaegerResponse, Protocol, co
 pub(super) const DEFAULT_TRACES: usize = 100;
 /// Jaeger's default for the time range of dependencies.
 const DEFAULT_LOOKBACK_MS: i64 = 24 * 3_600_000;
-/// The counter of the requests between two services, and the time between its samples.
+/// The metric that counts the requests between two services. `REQUESTS_INTERVAL_MS` is the time between its samples.
 const REQUESTS: &str = "traces_service_graph_request_total";
 const REQUESTS_INTERVAL_MS: i64 = 15_000;
 
@@ -212,7 +212,7 @@ fn requests_query(lookback_ms: i64) -> String {
 }
 
 fn milliseconds(params: &Params, name: &str) -> Result<Option<i64>, ApiError> {
-    // PromQL's durations end at 292 years.
+    // The longest duration that PromQL can express is about 292 years.
     const MAX_MS: i64 = 9_000_000_000_000;
     let parse = |text: &str| {
         let ms = text.parse().ok().filter(|ms| (0..=MAX_MS).contains(ms));

@@ -52,7 +52,8 @@ struct ServiceCounts<'a> {
     error_span_count: u64,
 }
 
-/// The spelling of a parameter that the request uses. Jaeger has renamed them, and its clients use all names.
+/// Returns the name, among `names`, that the request uses for a parameter. Jaeger has renamed its parameters, and its
+/// clients use both the old and the new names.
 fn spelling<'a>(params: &Params, names: &[&'a str]) -> &'a str {
     let used = names.iter().find(|name| params.get(name).is_some());
     used.or(names.first()).copied().unwrap_or_default()
@@ -119,7 +120,8 @@ pub(crate) async fn trace(State(app): State<App>, Path(id): Path<String>, reques
 pub(crate) async fn search(State(app): State<App>, request: Request) -> Response {
     respond(&app, request, Protocol::JaegerV3, async |call: Call| {
         let fetched = call.search_whole(read_search(&call.params)?).await?;
-        // An incomplete search doesn't prove that no trace matches.
+        // Respond with 404 only if there are no warnings, because an incomplete search doesn't prove that no trace
+        // matches.
         if fetched.traces.is_empty() && fetched.warnings.is_empty() {
             Err(ApiError::new(ErrorCode::NotFound, "No traces found"))
         } else {

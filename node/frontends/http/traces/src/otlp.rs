@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 /// Spans are encoded in batches of about this much memory, because their JSON takes several times as much.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// The items of `resourceSpans`. A resource may occur in several.
+/// Returns the items of `resourceSpans`. The same resource may occur in several items.
 pub(super) fn resource_spans(mut spans: impl Iterator<Item = Span>) -> impl Iterator<Item = Json> {
     let batches = iter::from_fn(move || {
         let mut batch = Vec::new();
@@ -68,7 +68,7 @@ fn ids_to_base64(object: &mut Json) {
     }
 }
 
-/// A number, or protobuf's string for one that JSON lacks.
+/// Converts a float to JSON. NaN and the infinities, which JSON lacks, become protobuf's strings for them.
 pub(super) fn double(value: f64) -> Json {
     match value {
         f64::INFINITY => "Infinity".into(),

@@ -20,7 +20,7 @@ pub(super) const SECONDS: TimeFormat = TimeFormat::Unix("seconds", 1_000_000_000
 pub(super) const MICROSECONDS: TimeFormat = TimeFormat::Unix("microseconds", 1_000);
 
 impl TimeFormat {
-    /// The first and the last nanosecond that a time stands for.
+    /// Parses a time, and returns the first and the last nanosecond that it covers at its precision.
     fn parse(self, text: &str) -> Result<(u64, u64), String> {
         match self {
             TimeFormat::Unix(unit, unit_ns) => {
@@ -42,7 +42,7 @@ impl TimeFormat {
     }
 }
 
-/// The window between two parameters. It is open where one is missing.
+/// Returns the window between two time parameters. If a parameter is missing, the window is unbounded on that side.
 pub(super) fn window(
     params: &Params,
     start: &str,
@@ -64,7 +64,8 @@ pub(super) fn window(
     }
 }
 
-/// The shortest and the longest duration in nanoseconds, written as in Go. As in Jaeger and Tempo, 0 sets no bound.
+/// Returns the minimum and the maximum duration in nanoseconds. The parameters are in Go's syntax. As in Jaeger and
+/// Tempo, 0 sets no bound.
 pub(super) fn durations(
     params: &Params,
     min: &str,

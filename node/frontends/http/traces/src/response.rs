@@ -141,7 +141,7 @@ pub(super) fn enclosed(
     iter::once(open).chain(items).chain([close])
 }
 
-/// What precedes the item at this position of a JSON array.
+/// Returns the separator that precedes the item at this position of a JSON array.
 pub(super) fn comma(at: usize) -> &'static str {
     if at == 0 { "" } else { "," }
 }

@@ -2,7 +2,8 @@
 
 use quorate_span::{Kind, Status};
 
-/// The query for traces of this duration that have a span with all `tags`, which are in logfmt.
+/// Returns the TraceQL query for traces whose duration is within the bounds, and that have a span with all `tags`. The
+/// tags are in logfmt.
 pub(super) fn traceql(tags: &str, min_ns: Option<u64>, max_ns: Option<u64>) -> Result<String, String> {
     let mut conditions = Vec::new();
     let mut rest = tags.trim_start();
@@ -52,9 +53,10 @@ fn condition(key: &str, value: &str) -> Result<String, String> {
         }
         "kind" if Kind::from_name(value).is_some() => format!("kind = {value}"),
         _ => {
-            // A tag has no type, so it also matches the number or the boolean that it spells.
+            // A tag has no type, so a value that can be parsed as a number or a boolean also matches that number or
+            // boolean.
             let spells = |shown: Option<String>| shown.is_some_and(|shown| shown == value);
-            // TraceQL has no literal for the smallest integer.
+            // Leave out `i64::MIN`, because TraceQL has no literal for it.
             let integer = value.parse::<i64>().ok().filter(|number| *number != i64::MIN);
             let is_typed = value.parse::<bool>().is_ok()
                 || spells(integer.map(|number| number.to_string()))

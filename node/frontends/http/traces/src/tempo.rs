@@ -30,7 +30,7 @@ use super::result_attributes::ResultAttributes;
 use super::tag_query;
 use super::tempo_search_result::{SearchMetrics, TempoTrace};
 
-/// The version of Tempo whose API this is. Grafana enables features by it.
+/// The version of Tempo whose API is implemented here. Grafana enables features depending on this version.
 const VERSION: &str = "2.8.0";
 /// Tempo's defaults of `limit` and `spss`.
 const DEFAULT_TRACES: usize = 20;
@@ -45,7 +45,7 @@ struct TraceByIdResponse {
     /// The encoded trace. It is always present, because Grafana reads it without a check.
     #[prost(bytes = "vec", optional, tag = "1")]
     trace: Option<Vec<u8>>,
-    /// The enum `PartialStatus`, in which `PARTIAL` is 1.
+    /// Encodes the enum `PartialStatus` as a boolean, which works because `PARTIAL` is 1.
     #[prost(bool, tag = "3")]
     is_partial: bool,
     #[prost(string, tag = "4")]

@@ -51,7 +51,7 @@ struct ScopeTags {
     tags: Vec<String>,
 }
 
-/// The text of a value, with Tempo's name for its type. Editors put only strings into quotes.
+/// The text of a value, with Tempo's name for its type. Editors use the type to decide whether to quote the value.
 #[derive(Serialize)]
 struct TypedValue {
     r#type: &'static str,
@@ -80,8 +80,8 @@ impl<'a> Listing<'a> {
         })
     }
 
-    /// Lists items for the query that an editor sends while it is still being typed. As in Tempo, the query's complete
-    /// conditions still apply. If it is invalid even without its unfinished conditions, it is ignored.
+    /// Lists items for an unfinished query, which an editor sends while the user is typing. As in Tempo, the query's
+    /// complete conditions still apply. If the query is invalid even without its unfinished conditions, it is ignored.
     async fn list<T>(&mut self, ask: impl Fn(Selection) -> Reply<'a, Listed<T>>) -> Result<Vec<T>, ApiError> {
         let mut listed = ask(self.spans.clone()).await;
         if let Some(query) = self.spans.query.clone()
@@ -129,7 +129,7 @@ impl<'a> Listing<'a> {
         let (scopes, intrinsics) = match call.params.get("scope") {
             None | Some("none" | "all") => (Scope::ALL.to_vec(), with_intrinsics.then_some(intrinsics)),
             Some(INTRINSIC) => return Ok(vec![intrinsics]),
-            // All fields of a whole trace are intrinsic.
+            // The scope `trace` has no tags, because all fields of a whole trace are intrinsic.
             Some("trace") => return Ok(Vec::new()),
             Some(name) => {
                 let expected = "expected resource, span, event, link, instrumentation or intrinsic";
@@ -170,7 +170,7 @@ impl<'a> Listing<'a> {
     }
 }
 
-/// The message of an error that blames the request.
+/// Returns the error's message if the error is the request's fault.
 fn refusal<T>(result: &Result<T, ApiError>) -> Option<String> {
     let error = result.as_ref().err()?;
     (error.code == ErrorCode::BadData).then(|| error.message.clone())
@@ -207,7 +207,7 @@ fn unescaped(tag: String) -> String {
 
 fn field(tag: &str) -> Result<Vec<Field>, ApiError> {
     match tag {
-        // The values of root spans are not stored separately, so those of all spans are suggested.
+        // The values of root spans are not stored separately, so the values of all spans are suggested.
         "rootServiceName" | "trace:rootService" => Ok(vec![Field::Service]),
         "rootName" | "trace:rootName" => Ok(vec![Field::Name]),
         _ => parse_field(tag)

@@ -2,11 +2,12 @@
 
 /// Returns the query without the comparisons that lack a right side, or `None` if it has no such comparison.
 ///
-/// Each is replaced by the constant that excludes no span: `true`, or `false` below a negation.
+/// Each such comparison is replaced by the constant that excludes no span: `true`, or `false` inside a negation.
 pub(super) fn without_open_comparisons(query: &str) -> Option<String> {
     let mut out = String::new();
     let mut has_changed = false;
-    // Where the current operand starts in `out`, and for each open parenthesis whether its content is negated.
+    // `start` is where the current operand starts in `out`. `negations` says for each open parenthesis whether its
+    // content is negated.
     let mut start = 0;
     let mut negations = Vec::new();
     let mut quote = None;

@@ -27,7 +27,7 @@ pub(super) struct Admitted {
 
 impl Active {
     /// Adopts `settings`, and forgets all subjects if the labels or buckets have changed. Such a change creates new
-    /// series, which have to begin with 0, and the old ones must not use up the limit.
+    /// series, which have to begin with 0. The old series must not use up the limit.
     pub(super) fn follow(&mut self, settings: &Settings) {
         if self.settings.labels != settings.labels || self.settings.buckets_ns != settings.buckets_ns {
             self.subjects.clear();
@@ -35,8 +35,9 @@ impl Active {
         self.settings.clone_from(settings);
     }
 
-    /// Applies the limit to the counts. Beyond `limit` subjects, a new one is counted under one of its fallbacks. The
-    /// first two fallbacks may together add another `limit` subjects, and the last is always admitted.
+    /// Applies the limit on subjects to the counts. Once there are `limit` subjects, a new subject is counted under one
+    /// of its fallbacks (see `Subject::fallbacks`). The first two kinds of fallback may together add another `limit`
+    /// subjects, and the last kind is always admitted.
     pub(super) fn admit(
         &mut self,
         counted: BTreeMap<Subject, Counts>,

@@ -1,8 +1,8 @@
 //! Decides which copy of a span counts, and in which step.
 //!
-//! A sender may send a span when it starts, and again when it has ended. So a span that may be unfinished isn't counted
-//! for a minute, which is also how long a client span waits for its server span. The unfinished copy counts only if no
-//! finished copy has arrived by then.
+//! A sender may send a span when it starts, and again when it has ended. So a copy that may be unfinished waits for a
+//! minute, and counts only if no finished copy has arrived by then. A minute is also how long a client span waits for
+//! its server span.
 
 use quorate_records::{Arrival, Extension};
 use quorate_span::Span;
@@ -13,13 +13,14 @@ use quorate_span_store::may_be_unfinished;
 pub(super) struct Bounds {
     /// Earlier steps have counted the spans up to and including this log index.
     pub(super) after_index: u64,
-    /// The additional state that a step has from format level 7 on, or `None` before. A node of an earlier release may
-    /// repeat a step without this extension, so such a step has to be counted as that release counts it.
+    /// The additional state that a step has from format level 7 on, or `None` at earlier levels. A step without this
+    /// state may be repeated by a node of an earlier release, so it has to be counted in the same way as in that
+    /// release.
     pub(super) extension: Option<Extension>,
     pub(super) time_ms: i64,
 }
 
-/// In which step a span counts.
+/// The step in which a span counts, relative to the current step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Turn {
     Earlier,

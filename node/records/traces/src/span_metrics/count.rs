@@ -32,7 +32,7 @@ const DATABASE_NAMES: [&str; 5] = [
     "db.system.name",
     "db.system",
 ];
-/// The attributes that make a client span a call of a database. Before format level 7, only the first two do.
+/// The attributes that mark a client span as a database call. Before format level 7, only the first two are used.
 const DATABASE_KEYS: [&str; 4] = ["db.system.name", "db.system", "db.namespace", "db.name"];
 
 /// The attributes that are read of a tenant's spans.
@@ -79,13 +79,14 @@ pub(super) enum Connection {
     Direct,
     Messaging,
     Database,
-    /// One end has sent no span.
+    /// One end of the edge has sent no span.
     Virtual,
 }
 
 impl Subject {
-    /// Returns the subjects under which this one is counted beyond the limit. An operation first loses the values of
-    /// its custom labels, then its name, and then its service too.
+    /// Returns the more general subjects under which this subject is counted if it exceeds the limit. For an operation,
+    /// the first lacks the values of the custom labels, the second also lacks the name, and the third also lacks the
+    /// service.
     pub(super) fn fallbacks(&self) -> [Subject; 3] {
         let [unnamed, last] = [false, true].map(|is_last| match &self.topic {
             Topic::Operation {
@@ -202,7 +203,8 @@ impl<'a> Counter<'a> {
             callers.map(|caller| (caller.span.span_id, caller)).collect();
         let mut answered = HashSet::new();
         for chosen @ &Chosen { span, .. } in &spans {
-            // In Zipkin's model, a server span shares the id of its client span, and so has the client's parent.
+            // In Zipkin's model, a server span shares the id of its client span. Its parent is then the client's
+            // parent, and not its caller.
             let is_shared = self.is_extended() && find(&span.attributes, ZIPKIN_SHARED).is_some();
             let caller = callers
                 .get(&span.span_id)
@@ -287,8 +289,8 @@ impl<'a> Counter<'a> {
         if self.is_extended() {
             let called = caller.first;
             let is_late = !self.is_answer_in_time(caller, callee);
-            // Calls of a database, and calls of a named peer that answered late, are counted from the client's span
-            // alone.
+            // Don't count the pair if the call is already counted from the client's span alone. That is the case for
+            // database calls, and for calls of a named peer that answered late.
             let counts_alone = self.database_of(called, caller.span).is_some()
                 || is_late && self.peer_of(called, caller.span).is_some();
             let are_old =
@@ -338,10 +340,11 @@ impl<'a> Counter<'a> {
         self.bounds.extension.is_some()
     }
 
-    /// Whether a span arrived too long after its end to be counted. Both times are in the log, so every leader decides
-    /// alike.
+    /// Whether a span arrived too long after its end to be counted. Both times are in the log, so every leader reaches
+    /// the same decision.
     fn is_old(&self, arrival: Arrival, span: &Span) -> bool {
-        // After the clock was set back, arrival times stay ahead for a day, but the times of steps don't.
+        // Cap the arrival time at the step's time. After the clock was set back, arrival times stay ahead for a day,
+        // but the times of steps don't.
         let arrived_ms = u64::try_from(arrival.time_ms.min(self.bounds.time_ms)).unwrap_or(0);
         let age_ms = arrived_ms.saturating_sub(span.end_ns() / 1_000_000);
         self.is_extended() && self.settings.max_age_ms > 0 && age_ms > self.settings.max_age_ms

@@ -1,8 +1,8 @@
-//! Rates, errors, durations and the service graph as ordinary metrics.
+//! Computes rates, errors, durations and the service graph from spans, and stores them as ordinary metrics.
 //!
-//! The leader of a group counts the spans of its log in steps. It commits a step with a timestamp, writes the counts as
-//! deltas at that time, and commits that it is done. A successor repeats an unfinished step with the same deltas, which
-//! count once (TRC-5).
+//! The leader of a group counts the spans of its log in *steps*. For each step, it first commits a checkpoint with a
+//! timestamp. It then writes the counts as deltas at that timestamp, and commits a checkpoint that marks the step as
+//! done. A new leader repeats an unfinished step with the same deltas, which count only once (TRC-5).
 
 mod active;
 mod copies;
@@ -39,8 +39,8 @@ use self::step::{Goal, Step};
 use crate::node::Node;
 use crate::signal::SPAN_GROUPS;
 
-/// Each group owns two timestamps in every period of this length: one for its counts, and one for its zeros. So the
-/// deltas of different groups never conflict, although no label distinguishes the groups.
+/// Each group owns two timestamps in every period of this length: one for its counts, and one for the zero samples that
+/// it writes. So the deltas of different groups never conflict, although no label distinguishes the groups.
 const PERIOD_MS: i64 = 200;
 const SUBJECTS_PER_WRITE: usize = 100;
 /// Sorting more subjects than this takes long enough to delay the writes of samples on the same thread.
@@ -129,12 +129,13 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Returns the step that is pending, or else commits the next one. `None` if the goal is reached.
+    /// Returns the pending step, or commits the next step if none is pending. Returns `None` if the goal is reached.
     async fn begin(&self, goal: Goal) -> Result<Option<Step>, ApiError> {
         let checkpoint = self.store.checkpoint();
         let view = self.node.groups.services().view.known()?;
         let now_ms = self.node.groups.services().gate.stamp()?;
         // If the clock was set back, the checkpoint's time is in the future, and samples at that time would be refused.
+        // Use the current time in that case.
         let is_set_back = checkpoint.time_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS;
         let time_ms = self.own_time(if is_set_back {
             now_ms
@@ -184,7 +185,8 @@ impl Pass<'_> {
             let admitted = off_worker(counts.len() > MANY_SUBJECTS, || {
                 active.admit(counts, limit, now_ms)
             });
-            // `increase` sees the first spans of a series only if it begins with 0.
+            // Write a zero one interval earlier for each new subject. `increase` counts the first spans of a series
+            // only if the series begins with 0.
             let interval = services.config.traces.metrics_interval;
             let before_ms = step.time_ms - i64::try_from(interval.as_millis()).unwrap_or(0);
             self.write_zeros(&tenant, &settings, &admitted.new, before_ms)
@@ -235,8 +237,8 @@ impl Pass<'_> {
             .await
     }
 
-    /// Writes counts as deltas. Those that the tenant's own limits refuse are lost, because retrying would delay all
-    /// other tenants.
+    /// Writes counts as deltas. Deltas that the tenant's own limits refuse are lost, because retrying them would delay
+    /// all other tenants.
     async fn write(
         &self,
         tenant: &str,
@@ -258,7 +260,7 @@ impl Pass<'_> {
                 .iter()
                 .try_for_each(|(subject, counts)| deltas.push(subject, counts));
             let too_large = pushed.and_then(|()| deltas.describe()).err();
-            // A step may be repeated long after its time.
+            // Write as a backfill, because a step may be repeated long after its timestamp.
             batch.set_backfill(true);
             let timeout = self.node.groups.services().config.write.request_timeout;
             let caller = Caller {

@@ -17,11 +17,11 @@ const VERSION: u8 = 1;
 
 const MAX_LABELS: usize = 10;
 const MAX_KEY_BYTES: usize = 128;
-/// The maximum number of buckets. A bucket is a series of deltas, which costs two series. An operation has one
-/// histogram, and an edge has two.
+/// The maximum number of buckets. Each bucket is written as deltas, and so costs two stored series. An operation has
+/// one histogram, and an edge has two.
 const MAX_BUCKETS: usize = 32;
-/// How many earlier versions of the settings are kept. A repeated step finds its settings unless they have changed more
-/// often than this since it began.
+/// The number of earlier versions of the settings that are kept. A step that is repeated needs the settings under which
+/// it began, and finds them unless they have changed more often than this since then.
 const MAX_EARLIER: usize = 8;
 /// The built-in labels of the series, whose names a tenant's custom labels must not take.
 const OWN_LABELS: [&str; 8] = [
@@ -42,7 +42,8 @@ pub(super) struct Settings {
     pub(super) labels: Vec<String>,
     /// The upper bounds of the buckets, ascending.
     pub(super) buckets_ns: Vec<u64>,
-    /// A span that arrives more than this after its end is not counted. With 0, all spans are.
+    /// The maximum time between the end of a span and its arrival. A span that arrives later is not counted. 0 means no
+    /// limit.
     pub(super) max_age_ms: u64,
 }
 
@@ -166,7 +167,7 @@ impl Stored {
     }
 }
 
-/// The settings after a request, and the change of the document that stores them.
+/// Returns the settings that result from a request, and the document change that stores them.
 pub(super) fn change(
     documents: &Documents,
     tenant: &str,

@@ -1,4 +1,5 @@
-//! A step counts a range of a group's log. Its checkpoint holds all that the counts depend on, so any leader can repeat it.
+//! A *step* counts the spans in a range of a group's log. Its checkpoint holds everything that the counts depend on, so
+//! any leader can repeat the step.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +23,7 @@ const RANGE_SPANS: usize = 40_000;
 pub(super) struct Goal {
     /// The index of the last entry with spans.
     pub(super) index: u64,
-    /// The arrival time that a span would get when the pass begins.
+    /// The arrival time that a span would get if it arrived at the beginning of the pass.
     pub(super) log_ms: i64,
 }
 
@@ -48,8 +49,9 @@ impl Step {
         })
     }
 
-    /// Returns the step after `checkpoint`, or `None` if it would have no spans. Checkpoints are log entries too, so an
-    /// idle group would otherwise never stop writing them. `revision` is the revision of the documents.
+    /// Returns the step after `checkpoint`, or `None` if that step would have no spans. Empty steps are skipped because
+    /// checkpoints are log entries too, so an idle group would never stop writing them. `revision` is the revision of
+    /// the documents.
     pub(super) fn next(
         store: &Store,
         checkpoint: Checkpoint,
@@ -138,7 +140,8 @@ impl Step {
             && extension.level_8_after_index.is_some()
         {
             arrivals.unfinished = Some(extension.delayed_after_index + 1..=extension.delayed_through_index);
-            // Each span of an edge may have two copies, and all four may be a minute apart.
+            // Look back three times the pairing time. Each of the two spans of an edge may have two copies, and these
+            // four copies may arrive a minute after each other.
             arrivals.lookback_ms = 3 * PAIRING_MS;
         }
         arrivals

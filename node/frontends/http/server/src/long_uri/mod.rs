@@ -215,10 +215,11 @@ impl<S> Heads<S> {
 
     /// If the held head is complete, moves it to `ready`.
     fn take_head(&mut self) -> Result<bool, HeadError> {
-        // Empty lines before a request mean nothing.
+        // Skip empty lines before a request, which HTTP ignores.
         let empty = self.held.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
         self.held.advance(empty.count());
-        // A client of another protocol may never send an empty line.
+        // Detect TLS at once instead of waiting for the end of the head, because a client of another protocol may never
+        // send an empty line.
         if self.held.first() == Some(&TLS_HANDSHAKE) {
             return Err(HeadError::Encrypted);
         }
@@ -376,11 +377,11 @@ fn with_fit_target(head: &[u8]) -> Result<BytesMut, HeadError> {
 /// The position within a chunked body.
 #[derive(Debug, Clone, Copy, Default)]
 struct Chunks {
-    /// Bytes of the chunk, and of the line's end after it, that are still to come.
+    /// The number of bytes that remain of the chunk, including the line break after it.
     left: u64,
     /// The next chunk's size, as far as it is read.
     size: u64,
-    /// Whether the size has been read, but not the rest of its line.
+    /// Whether the digits of the chunk's size have ended, while the rest of that line is still to be read.
     sized: bool,
     /// Whether the last chunk has been read. Trailer lines follow it, up to an empty line.
     ends: bool,
@@ -389,7 +390,7 @@ struct Chunks {
 }
 
 impl Chunks {
-    /// How many of the next bytes belong to the body, and whether it ends with them.
+    /// Returns how many of the next bytes belong to the body, and whether the body ends with them.
     fn skip(&mut self, bytes: &[u8]) -> (usize, bool) {
         let mut at = 0;
         while let Some(&byte) = bytes.get(at) {

@@ -75,23 +75,24 @@ pub struct Route {
     pub methods: &'static [Method],
     /// The main path, then its aliases.
     pub paths: Vec<String>,
-    /// What serves it.
+    /// The handler or the router that serves the route.
     pub service: Service,
     /// The role that a client needs.
     pub need: Need,
     /// The label `handler` of the request metrics.
     pub label: &'static str,
-    /// Whether a token may also be where clients of InfluxDB, Datadog and Elasticsearch put it.
+    /// Whether a token is also accepted in the headers and parameters that clients of InfluxDB, Datadog and
+    /// Elasticsearch use.
     pub takes_agent_tokens: bool,
-    /// Whether the web pages of `http_write_origin` may use it.
+    /// Whether the web pages of `http_write_origin` may use the route.
     pub is_for_write_origins: bool,
-    /// Set if its requests name their operation in the body.
+    /// Set if the route's requests name their operation in the body.
     pub rpc: Option<Rpc>,
-    /// What the reference says about it.
+    /// The documentation of the route in the reference.
     pub description: Description,
 }
 
-/// A route that lacks its role. `R` is [`Body`] if the type of its handler determines the response.
+/// A route under construction that has no role yet. `R` is [`Body`] if the type of its handler determines the response.
 pub struct Unguarded<R = ()> {
     methods: &'static [Method],
     path: &'static str,
@@ -99,7 +100,7 @@ pub struct Unguarded<R = ()> {
     response: R,
 }
 
-/// A route that lacks its description.
+/// A route under construction that has no description yet.
 pub struct Undescribed<R = ()> {
     route: Unguarded<R>,
     need: Need,
@@ -235,7 +236,7 @@ impl Route {
         self
     }
 
-    /// Also takes a token where clients of InfluxDB, Datadog and Elasticsearch put it.
+    /// Also accepts a token in the headers and parameters that clients of InfluxDB, Datadog and Elasticsearch use.
     pub fn with_agent_tokens(mut self) -> Route {
         self.takes_agent_tokens = true;
         self

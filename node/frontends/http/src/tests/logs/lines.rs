@@ -188,7 +188,7 @@ fn what_one_tenant_is_sent_leaves_room_for_another() {
     };
     let unread = || logs.server.app.metrics.responses().charge("a", 4 << 20).unwrap();
     let first = unread();
-    // The value of the field takes as much again as its line.
+    // The request of tenant `a` doesn't fit, because the extracted field takes as much memory again as its line.
     assert_eq!(
         [status("detected_fields", "a"), status("detected_fields", "b")],
         [503, 200]

@@ -11,7 +11,7 @@ use crate::tests::access::token;
 struct Tail(WebSocket<TcpStream>);
 
 impl Logs {
-    /// A tail, or the status and the text of its refusal.
+    /// Opens a tail. If it is refused, returns the status and the text of the refusal.
     fn tail(&self, more: Pairs<'_>, headers: Pairs<'_>) -> Result<Tail, (u16, String)> {
         let params = form(&[more, &[SHOP, ("start", "0")]].concat());
         let mut request = format!("ws://{}{API}/tail?{params}", self.server.address)
@@ -48,7 +48,7 @@ impl Tail {
         serde_json::from_str(self.read().to_text().unwrap()).unwrap()
     }
 
-    /// The texts of the next messages, until they have this many lines.
+    /// Reads messages until they have had `lines` lines in total, and returns the texts of those lines.
     fn texts(&mut self, lines: usize) -> String {
         let mut all = Vec::new();
         while all.len() < lines {
@@ -79,7 +79,7 @@ fn a_tail_sends_the_newest_lines_and_then_each_arrival_once_through_failures() {
     logs.lines.failures.lock().extend([failure.clone(), failure]);
     logs.lines.entries.lock().extend(at_seconds([1, 14, 14, 15, 16]));
     assert_eq!(tail.texts(5), "1 14 14 15 16");
-    // The server must not take the frames for the head of a request.
+    // The server must not mistake WebSocket frames for the head of an HTTP request.
     tail.0.send(Message::Ping("here".into())).unwrap();
     assert_eq!(tail.read(), Message::Pong("here".into()));
     logs.lines
