@@ -33,7 +33,7 @@ pub enum Key<'a> {
 /// The revision and the content of a document.
 pub type Document = (u64, Arc<[u8]>);
 
-/// A change of a document. The default removes it.
+/// A change of a document. The default value removes the document.
 #[derive(Debug, Default)]
 pub struct Put {
     /// The new content.
@@ -44,13 +44,14 @@ pub struct Put {
     pub record: Option<Change>,
 }
 
-/// The cluster, as cleaning uses it. Reads of documents are local and may be out of date; only [`Backend::put`] detects that.
+/// The cluster, as cleaning uses it. Reads of documents are local and may be stale. Only [`Backend::put`] detects that
+/// a read was stale.
 pub trait Backend: Send + Sync {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
     /// Whether the clocks of most nodes agree with `now_ms`.
     fn is_clock_trusted(&self) -> bool;
-    /// Whether all nodes can read all the YAML that this version can.
+    /// Whether all nodes can parse every YAML construct that this version can parse.
     fn reads_all_yaml(&self) -> bool;
     /// Whether all nodes know the section `lines` of a cleaning file.
     fn knows_lines(&self) -> bool;
@@ -69,7 +70,7 @@ pub trait Backend: Send + Sync {
     fn put<'a>(&'a self, tenant: &'a str, key: Key<'a>, put: Put) -> BoxFuture<'a, Result<bool, ApiError>>;
     /// Sets how long a tenant's samples are kept.
     fn set_retention(&self, tenant: String, retention_ms: u64) -> BoxFuture<'_, Result<(), ApiError>>;
-    /// Whether this node owns a tenant's aggregation. It does no harm if two nodes believe so.
+    /// Whether this node owns a tenant's aggregation. It does no harm if two nodes both consider themselves the owner.
     fn owns_aggregation(&self, tenant: &str) -> bool;
     /// Waits until this node owns a tenant's aggregation.
     fn aggregation_acquired<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ()>;

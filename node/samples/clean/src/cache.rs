@@ -1,4 +1,4 @@
-//! Caches the action for each series, so that the rules run only once for it.
+//! Caches the action for each series, so that the rules run only once per series.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use crate::file::Cleaning;
 
 /// The memory of a table entry and its [`Action`], without texts.
 const ENTRY_BYTES: usize = 128;
-/// Running the rules on this many series takes milliseconds, so it is moved off the async worker.
+/// The number of series from which the rules are run off the async worker, because they then take milliseconds.
 const MANY_SERIES: usize = 500;
-/// The cache is divided into this many parts, and evicts a whole part when it is full. Series arrive in cycles, so LRU
-/// would evict the entry that is needed next.
+/// The number of parts into which the cache is divided. A full cache evicts a whole part. LRU would not work here:
+/// series arrive in cycles, so it would evict the entry that is needed next.
 const PARTS: u128 = 16;
 
 /// What cleaning does with a series. By default it is stored as it is.
@@ -33,7 +33,8 @@ pub(crate) struct Action {
 impl Action {
     /// Runs the rules on a series. `servers` interns HA replicas, so that the series of one replica share its name.
     fn of(raw_labels: &[u8], cleaning: &Cleaning, servers: &mut HashSet<Arc<HaReplica>>) -> Action {
-        // The write path refuses invalid labels, and says why.
+        // A series with invalid labels is passed on unchanged, so that the write path refuses it and reports the
+        // reason.
         let Some(sent) = labels_of(raw_labels) else {
             return Action::default();
         };
@@ -105,7 +106,8 @@ impl Cache {
         node.metrics.cache_bytes.set(0);
     }
 
-    /// Returns the action for each series. `revision` identifies the file among the files of all tenants.
+    /// Returns the action for each series. `revision` is that of the cleaning file. It is part of the cache key, and no
+    /// two files have the same revision, even across tenants.
     pub(crate) fn actions(
         &self,
         node: &Node,

@@ -31,7 +31,7 @@ use crate::request::Request;
 const MAX_DIAGNOSTICS: usize = 20;
 /// The maximum number of tenants that a node aggregates for at once.
 const MAX_CONCURRENT_AGGREGATIONS: usize = 2;
-/// If a request's lines take at least this much memory, cleaning them takes long enough to delay samples.
+/// The size in memory from which cleaning the lines of a request takes long enough to delay samples.
 const LONG_REQUEST_BYTES: usize = 16 << 10;
 
 /// Cleaning on one node.
@@ -84,7 +84,8 @@ impl Cleaner {
                 let revision = backend.revision();
                 let mut outdated = std::mem::take(&mut by_revision);
                 for name in backend.tenants() {
-                    // An unusable file is reported in the response to each write of its tenant.
+                    // An unusable file is skipped silently here, because the response to each write of its tenant
+                    // reports the error.
                     let Ok(Some(tenant)) = self.tenant(&name) else {
                         continue;
                     };

@@ -51,7 +51,7 @@ pub(crate) enum Decision {
         overlap_ms: i64,
     },
     Drop,
-    /// The samples are held back, because they are needed if the elected replica sends nothing until `takeover_ms`.
+    /// The samples are held back, because they will be needed if the elected replica sends nothing until `takeover_ms`.
     Hold {
         takeover_ms: i64,
     },
@@ -85,8 +85,8 @@ impl Deduplication {
         Some(server)
     }
 
-    /// Decides what to do with samples up to `newest_ms`. Returns `Err` with a new election if that has to be
-    /// replicated before the samples are stored.
+    /// Decides what to do with a replica's samples, the newest of which is at `newest_ms`. Returns `Err` with a new
+    /// election if the election has to be changed and replicated before the samples are stored.
     fn decide(
         &self,
         known: Option<Election>,
@@ -106,7 +106,7 @@ impl Deduplication {
         let known = known.ok_or_else(first)?;
         let takeover_ms = known.renewed_ms + self.failover_timeout_ms;
         match known.replica == replica {
-            // Renew early, because a write has to finish before a standby can take over and read what is stored.
+            // Renew early, so that this write finishes before a standby can take over and read the stored samples.
             true if newest_ms <= known.lease_ms && now_ms > takeover_ms - self.failover_timeout_ms / 2 => {
                 Err(Election {
                     renewed_ms: now_ms,
@@ -117,8 +117,9 @@ impl Deduplication {
                 overlap_ms: known.overlap_ms,
             }),
             true => {
-                // Prometheus sends through several queues, and others may lag behind the one whose request took the old
-                // lease. So samples count as complete only up to half a failover timeout before that request.
+                // Prometheus sends through several queues. The request that obtained the old lease came from one queue,
+                // and the other queues may lag behind. So samples count as complete only up to half a failover timeout
+                // before that request.
                 let complete_ms = known
                     .lease_ms
                     .saturating_sub(step_ms)
@@ -142,7 +143,7 @@ impl Deduplication {
     }
 }
 
-/// The elections of one tenant, as this node takes part in them.
+/// This node's state for the elections of one tenant.
 #[derive(Default)]
 pub(crate) struct Elections {
     /// A lock for each pair whose election is being changed, so that only one of many requests proposes a renewal.
@@ -162,15 +163,17 @@ pub(crate) struct ElectionRequest<'a> {
 }
 
 impl Elections {
-    /// Returns the replicas whose samples are to be stored, each with the time up to which its samples may overlap with
-    /// those of a replica that was elected before. While a request waits, its memory is charged to `held`.
+    /// Returns the replicas whose samples are to be stored. Each comes with the time up to which its samples may
+    /// overlap with the samples of a previously elected replica. While a request waits, its memory is charged to
+    /// `held`.
     pub(crate) async fn elected<'a>(
         &self,
         request: &ElectionRequest<'a>,
         held: &BytesInFlight,
     ) -> Result<HashMap<&'a HaReplica, i64>, ApiError> {
         let backend = &request.node.backend;
-        // The request may wait for four fifths of its time. The rest is for storing it.
+        // The request may wait for four fifths of the time until its deadline. The rest of the time is for storing its
+        // samples.
         let max_wait = request
             .caller
             .deadline
@@ -191,7 +194,8 @@ impl Elections {
                     Decision::Drop => {}
                 }
             }
-            // A request that has anything to store never waits: two senders could wait for each other.
+            // A request that has anything to store never waits, because two senders could otherwise wait for each
+            // other.
             let Some((HaReplica { pair, replica }, takeover_ms)) =
                 waiting.filter(|_| may_wait && elected.is_empty())
             else {

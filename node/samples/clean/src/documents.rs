@@ -39,7 +39,7 @@ pub(crate) struct Progress {
     pub done_ms: i64,
     /// When aggregation last resumed after a pause in which inputs may have expired.
     pub resumed_ms: i64,
-    /// The end of the last window that lacks results, and why.
+    /// The end of the last window that lacks results, and the reason why it lacks them.
     pub problem: Option<(i64, String)>,
 }
 

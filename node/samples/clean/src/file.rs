@@ -55,7 +55,8 @@ impl Cleaning {
                 fields.finish();
                 aggregation
             };
-            // The samples that a standby sends at a takeover must still be in time for aggregation.
+            // The delay of aggregation has to cover a failover, so that the samples that a standby sends at a takeover
+            // still arrive in time for their window.
             let min_delay_ms = cleaning
                 .deduplication
                 .as_ref()
@@ -129,7 +130,7 @@ impl Cleaning {
         rules.any(|rule| rule.may_have_named(metric, time_ms))
     }
 
-    /// Whether relabelling would drop a series with these labels, or take one of them away.
+    /// Whether relabelling would drop a series with these labels, or remove one of the labels.
     pub fn removes(&self, labels: &Labels) -> bool {
         if self.relabelling.is_empty() {
             return false;

@@ -9,7 +9,7 @@ use crate::stored::Sample;
 /// queries.
 pub(crate) const GAP_MS: i64 = 300_000;
 
-/// The times at which a series' samples are not wanted, in order.
+/// The time ranges in which a series' samples are left out, in ascending order.
 #[derive(Clone, Default)]
 pub(crate) struct LeftOut(Vec<RangeInclusive<i64>>);
 
@@ -39,12 +39,13 @@ impl Runs {
         }
     }
 
-    /// Returns the times to leave out of `sent`, so that its samples only continue a run and never interleave with one.
+    /// Returns the time ranges to leave out of `sent`, so that the sent samples may continue a stored run but never
+    /// interleave with one.
     pub(crate) fn left_out(&self, mut sent: Vec<Sample>, max_skew_ms: i64) -> LeftOut {
         sent.sort_by_key(|(time_ms, _)| *time_ms);
         let times = |&(first_ms, (last_ms, last_value)): &(i64, Sample)| {
-            // A lower value just after the last stored sample may have been scraped before it, and would look like a
-            // counter reset.
+            // A lower value just after the last stored sample is left out too. It may have been scraped before the
+            // stored sample, and would look like a counter reset.
             let later = &sent[sent.partition_point(|(time_ms, _)| *time_ms <= last_ms)..];
             let next = later
                 .iter()

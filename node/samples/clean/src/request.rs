@@ -22,8 +22,8 @@ use crate::stored::{self, Sample};
 
 /// A sample further in the future than this is ignored when the progress of its replica is determined.
 const AHEAD_MS: i64 = 60_000;
-/// New labels may make a request larger. Once it reaches this multiple of the largest request size, the rest goes into
-/// another write.
+/// New labels may make a request larger. When the cleaned request reaches this multiple of the maximum request size,
+/// its remaining series go into another write.
 const GROWTH: usize = 4;
 
 pub(crate) struct Request<'a> {
@@ -36,13 +36,13 @@ pub(crate) struct Request<'a> {
     pub actions: Vec<Arc<Action>>,
 }
 
-/// What remains of a request after cleaning, or as much of that as fits into one write.
+/// The series that remain of a request after cleaning, or as many of them as fit into one write.
 struct Sorted {
     plain: LentBatch,
     inputs: LentBatch,
     /// The report on the samples that are in neither batch.
     report: WriteReport,
-    /// The position of the first series that is still to be sorted.
+    /// The position of the first series that hasn't been distributed to the batches yet.
     next: usize,
 }
 
@@ -77,7 +77,8 @@ impl Request<'_> {
         }
         let mut left_out = vec![Some(LeftOut::default()); self.actions.len()];
         if let Some(settings) = &self.cleaning.deduplication {
-            // If the election fails, the samples are still valid, so the sender has to retry.
+            // If the election fails, the samples are still valid. So every error is made retryable, and the sender
+            // sends them again.
             let deduplicated = self.deduplicate(settings, elections, held, &mut left_out).await;
             deduplicated.map_err(|error| {
                 if error.code.retryable() {
@@ -131,7 +132,8 @@ impl Request<'_> {
         self.batch.iter().zip(self.actions.iter().map(Arc::as_ref))
     }
 
-    /// Sets, for each series of an HA pair, which of its samples are left out. `None` drops the whole series.
+    /// Sets in `left_out` which samples of each series of an HA pair are left out. An item of `None` drops the whole
+    /// series.
     async fn deduplicate(
         &self,
         settings: &Deduplication,
@@ -164,9 +166,9 @@ impl Request<'_> {
                 }
             }
         }
-        // If all of a replica's samples are too far in the future, this node's clock stands in for their time. That is
-        // a last resort: the clock is later at each resend of a standby's request, so the elected replica would never
-        // get past it.
+        // If all of a replica's samples are too far in the future, this node's clock is used in place of their
+        // timestamps. This is a last resort, because the clock is later each time that a standby resends its request.
+        // The elected replica would then never advance past that request.
         for (server, newest_ms) in &mut request.servers {
             if *newest_ms == i64::MIN && ahead.contains(server) {
                 *newest_ms = now_ms;
@@ -254,8 +256,8 @@ impl Request<'_> {
             let left_out = left_out.as_ref().filter(|_| !action.is_dropped);
             let wanted = |time_ms| left_out.is_some_and(|times| !times.contains(time_ms));
             if !left_out.is_some_and(LeftOut::is_empty) {
-                // Samples that are left out count as duplicates, because senders compare these numbers with what they
-                // sent.
+                // Samples that are left out are reported as duplicates, because senders compare the reported counts
+                // with the number of samples that they sent.
                 let unwanted = samples(series).filter(|(time_ms, _)| !wanted(*time_ms)).count() as u64;
                 report.duplicates += unwanted;
                 report.histograms += series

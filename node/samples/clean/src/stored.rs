@@ -81,7 +81,7 @@ fn covering(series: &[Labels]) -> Vec<Matcher> {
             return Matcher::new(MatchOp::Eq, name, first).ok();
         }
         let values: Vec<String> = values.into_iter().map(regex_syntax::escape).collect();
-        // A pattern that is too long is left out, which only reads more series.
+        // A pattern that is too long is omitted. That is harmless: the selector then matches more series.
         Matcher::new(MatchOp::Re, name, &values.join("|")).ok()
     };
     series.first().into_iter().flatten().filter_map(matcher).collect()

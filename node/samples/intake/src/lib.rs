@@ -33,8 +33,8 @@ pub struct Request<'a> {
 /// The ways in which protocols differ.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Options {
-    /// How many bytes the decoder parses. From [`LARGE_BODY_BYTES`] on, decoding runs where it doesn't block other
-    /// tasks.
+    /// The number of bytes that the decoder parses. If it is at least [`LARGE_BODY_BYTES`], decoding runs where it
+    /// doesn't block other tasks.
     pub encoded_bytes: usize,
     /// Whether the samples may be older than the newest one of their series.
     pub backfill: bool,
@@ -42,10 +42,10 @@ pub struct Options {
     pub pace: Pace,
     /// Whether the existing charge covers the batch too, because the batch replaces an uncompressed request in memory.
     pub charge_covers_batch: bool,
-    /// Whether a batch without series always succeeds. A decoder with state needs this, since a retry would make it
-    /// count its input twice.
+    /// Whether a batch without series always succeeds. A stateful decoder needs this, because it would count its input
+    /// twice if the sender retried.
     pub empty_batch_succeeds: bool,
-    /// Until when the node retries a retryable failure itself, for clients that never resend.
+    /// The deadline until which the node itself retries a retryable failure. It is set for clients that never resend.
     pub retry_until: Option<Instant>,
 }
 
@@ -99,7 +99,7 @@ pub async fn receive(
         outcome.failure = None;
     }
 
-    // A request that failed will be sent again, and is counted then.
+    // A request that failed isn't counted now, because it will be sent again and counted then.
     if let (Some(decoded), None) = (&decoded, &outcome.failure) {
         metrics.count_skipped(protocol, decoded.skipped);
     }

@@ -28,8 +28,8 @@ impl Options<'_> {
     }
 }
 
-/// Decodes a request of Elasticsearch's `_bulk`, and frees its body. The caller stores the lines once it has room for the
-/// response, and keeps `request` until then.
+/// Decodes a request of Elasticsearch's `_bulk`, and frees its body. The caller stores the lines after it has reserved
+/// memory for the response, and must keep `request` until then.
 ///
 /// # Errors
 /// If the request can't be decoded, or the node has no memory for it.

@@ -6,7 +6,8 @@ use quorate_api::{ApiError, Caller, Charge};
 use quorate_ingest::{DecodeError, decompress_snappy, decompressed_snappy_bytes};
 use quorate_runtime::{Encoding, off_worker_at_low_priority};
 
-/// Decoded records may take this many times `write.max_decompressed_bytes`, since they are larger than their protobuf.
+/// Decoded records may take this multiple of `write.max_decompressed_bytes` in memory, since they are larger than their
+/// protobuf.
 const MEMORY_FACTOR: usize = 2;
 /// Decoding a body of this size takes long enough to delay the samples that wait for the same worker or core.
 const LONG_BODY_BYTES: usize = 64 << 10;

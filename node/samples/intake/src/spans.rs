@@ -6,7 +6,8 @@ use quorate_records_api::TraceApi;
 
 use crate::records::{self, Request};
 
-/// OTLP's `partial_success`: how many spans were rejected, and a message. With none rejected, the message is a warning.
+/// OTLP's `partial_success`: the number of rejected spans, and a message. If no span was rejected, the message is a
+/// warning.
 pub type PartialSuccess = Option<(u64, String)>;
 
 /// Decodes a request and stores its spans, on the caller's task. The body is freed before they are stored.
@@ -26,7 +27,7 @@ pub async fn receive(
         SpanFormat::Protobuf | SpanFormat::Json => "otlp",
         SpanFormat::Zipkin => "zipkin",
     };
-    // The store also counts what was rejected, so it is called even if no span is left.
+    // `store` is called even if no span is left, because it also counts the rejected spans.
     traces.store(protocol, &request.caller, &decoded).await?;
     Ok(partial_success(&decoded, &limits))
 }
@@ -45,7 +46,7 @@ pub fn decode(
     Ok(records::decode(body, max_decompressed_bytes, decoder)?)
 }
 
-/// Says how many spans of a request were rejected, and why the first was.
+/// Returns a message that says how many spans of a request were rejected, and why the first of them was rejected.
 pub fn rejections(decoded: &DecodedSpans) -> Option<String> {
     let first = decoded.first_rejection.as_ref()?;
     let rejected = decoded.rejected;

@@ -1,4 +1,4 @@
-//! The intake over a write path that fails as often as a test says.
+//! Tests the intake against a fake write path that fails a given number of times.
 
 use std::sync::Arc;
 use std::time::Duration;

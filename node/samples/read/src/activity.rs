@@ -61,8 +61,8 @@ impl Activity {
         }
     }
 
-    /// Returns each running query's share of `threads`, which is at least one. `ignored` is the number of running
-    /// queries that don't count.
+    /// Divides `threads` among the running queries, and returns the share of one query, which is at least 1. `ignored`
+    /// is the number of running queries that are left out of the division.
     pub(super) fn share_of(&self, threads: usize, ignored: usize) -> usize {
         let running = usize::try_from(self.running.get()).unwrap_or(1);
         (threads / running.saturating_sub(ignored).max(1)).max(1)
@@ -128,8 +128,8 @@ pub(super) fn aborted(abort: Abort, doing: &str) -> ApiError {
     }
 }
 
-/// Runs `work` on a blocking thread that holds its permit. `work` gets a signal to stop at the deadline or when this
-/// future is dropped, as frontends do when the client disconnects.
+/// Runs `work` on a blocking thread, which holds the permit. `work` is signalled to stop at the deadline, or when this
+/// future is dropped. Frontends drop the future when the client disconnects.
 pub(super) async fn run_blocking<T: Send + 'static>(
     permit: QueryPermit,
     deadline: Instant,

@@ -15,8 +15,8 @@ pub(super) fn samples_bytes(samples: &SampleColumns) -> usize {
     samples.len() * 16 + histograms.sum::<usize>()
 }
 
-/// Removes all samples but the newest. A histogram just before it becomes the lead, so that a counter reset is still
-/// found.
+/// Removes all samples but the newest. If the second newest sample is a histogram, it is kept in `samples.lead`, so
+/// that a counter reset can still be detected.
 pub(super) fn keep_newest(samples: &mut SampleColumns) {
     let Some(previous) = samples.len().checked_sub(2) else {
         return;
@@ -31,7 +31,7 @@ pub(super) fn keep_newest(samples: &mut SampleColumns) {
     }
 }
 
-/// Packs columns. It keeps its buffers.
+/// Packs columns, and reuses its buffers between calls.
 #[derive(Default)]
 pub(super) struct Packer {
     ints: IntsEncoder,
@@ -66,7 +66,7 @@ pub(super) fn pack_histogram(histogram: &Histogram) -> bytes::Bytes {
     encoded.into()
 }
 
-/// Unpacks columns. It keeps its buffers. Errors say what is malformed.
+/// Unpacks columns, and reuses its buffers between calls. Errors say what is malformed.
 #[derive(Default)]
 pub(super) struct Unpacker {
     values: ValuesDecoder,

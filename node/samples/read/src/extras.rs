@@ -21,7 +21,7 @@ pub(super) enum ExtrasQuery {
     Metadata {
         /// The name of the family, or `None` for all.
         family: Option<String>,
-        /// The maximum number of families, which are the first by name.
+        /// The maximum number of families to return. The first families in order of name are returned.
         limit: usize,
     },
 }

@@ -19,13 +19,13 @@ use tokio_util::sync::CancellationToken;
 
 /// How often the leaders are asked.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The poll interval while no query asks for staleness. A query that needs a fresher replica then asks the leader
-/// itself.
+/// The poll interval while no query asks for staleness. If a query then needs a fresher replica, the query asks the
+/// leader directly.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// How long after the last query that asked for staleness polling slows down.
+/// Polling slows down when no query has asked for staleness for this long.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
 
-/// Time since the machine started, asleep or not.
+/// Returns the time since the machine started, including the time in which it slept.
 fn since_start() -> Duration {
     let now = clock_gettime(ClockId::Boottime);
     // Neither field is ever negative.
@@ -66,10 +66,11 @@ impl ShardPolls {
         }
     }
 
-    /// The highest possible age of a replica that has applied up to `applied`.
+    /// Returns an upper bound of the age of a replica that has applied up to `applied`.
     fn age(mut self, applied: u64, now: Duration) -> Option<Duration> {
         self.settle(applied);
-        // The poll may have been reached by a previous replica of this shard on this node, and not by the current one.
+        // Check the index again, because the poll may have been reached by a previous replica of this shard on this
+        // node, and not by the current replica.
         let reached = self.reached.filter(|poll| poll.index <= applied);
         reached.map(|poll| now.saturating_sub(poll.sent))
     }
@@ -108,7 +109,7 @@ impl Freshness {
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            // Replicas open and elect their leaders in the first seconds.
+            // Start with the short poll interval, because replicas open and elect their leaders in the first seconds.
             *self.asked.write() = since_start();
             loop {
                 let sent = since_start();

@@ -8,7 +8,7 @@ use quorate_storage::{SelectLimits, Shard, StorageError};
 /// About how much memory a listed series, name or value takes beyond its text.
 pub(super) const LISTED_BYTES: usize = 64;
 
-/// What is listed of the series that match.
+/// What to list about the matching series.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Subject {
     /// Their label sets.
@@ -56,8 +56,8 @@ impl Listing<'_> {
         shard: &Shard,
         limits: &SelectLimits,
     ) -> Result<Listed, StorageError> {
-        // Every stored series has a name, so the matcher `__name__!=""` is dropped. To evaluate it, the index would
-        // join the postings of all names.
+        // The matcher `__name__!=""` is dropped, because every stored series has a name. Evaluating the matcher would
+        // make the index merge the postings of all names.
         let mut matchers = self.matchers.to_vec();
         matchers.retain(|matcher| !selects_any_name(matcher));
         let (start_ms, end_ms) = self.window_ms;

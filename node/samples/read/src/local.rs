@@ -95,7 +95,8 @@ pub(super) fn select(
     })
 }
 
-/// Reads a replica that is fresh enough, and notes what was read.
+/// Calls `read` on a replica that is fresh enough. Returns the result, and a report of the replica's applied indexes
+/// and staleness.
 pub(super) fn reported<T>(
     replica: &ShardReplica,
     freshness: &Freshness,

@@ -1,11 +1,11 @@
 //! The memory that all queries of a node share.
 //!
-//! A query reserves memory as it grows. The largest one may always grow up to the limit of one query. The others share
-//! a fixed amount and wait when it is used up. So one query always makes progress, and none fails because others run.
-//! While a query waits, the queries of tenants that hold more memory than its tenant don't grow, except for the
-//! largest.
+//! A query reserves memory as it grows. The largest query may always grow up to the per-query limit. The other queries
+//! share a fixed amount, and wait when that amount is used up. So one query always makes progress, and no query fails
+//! because others are running. While a query waits, the queries of tenants that hold more memory than the waiting
+//! query's tenant don't grow. The largest query is exempt from that rule too.
 //!
-//! These rules hold for each [`Tier`] by itself, so no query of local data waits for memory that a read of the archive
+//! These rules apply to each [`Tier`] separately, so no query of local data waits for memory that a read of the archive
 //! holds.
 
 use std::collections::BTreeMap;
@@ -25,16 +25,17 @@ use super::tier::Tier;
 
 /// A query that takes no more than this never waits, and is answered even by a node that is short of memory.
 const SMALL_BYTES: u64 = 2 << 20;
-/// The least that is reserved at a time, so that the lock is seldom taken.
+/// The minimum size of one reservation, so that the lock is seldom taken.
 const MIN_BYTES: u64 = 128 << 10;
 /// A query stops waiting this long before its deadline, so that its client gets an error about memory and not a timeout.
 const BEFORE_DEADLINE: Duration = Duration::from_millis(100);
-/// The memory that all queries but the largest share is `1 / BUDGET_PER_SHARED_BYTE` of the node's budget.
+/// All queries except the largest together may use `1 / BUDGET_PER_SHARED_BYTE` of the node's memory budget. This is
+/// the *shared memory*.
 const BUDGET_PER_SHARED_BYTE: u64 = 6;
 /// Reads of the archive share an additional pool, whose size is `1 / SHARED_PER_ARCHIVE_BYTE` of the shared memory.
 const SHARED_PER_ARCHIVE_BYTE: u64 = 2;
-/// The threads of a query may select `1 / BYTES_PER_SELECTED_BYTE` of the shared memory at once, or that fraction of
-/// the limit of one query if that is less.
+/// The series that a query's threads select at once may take `1 / BYTES_PER_SELECTED_BYTE` of the shared memory or of
+/// the per-query limit, whichever is smaller.
 const BYTES_PER_SELECTED_BYTE: u64 = 8;
 
 /// What a lease's memory is used for. For each of `Query`, `Part` and `Rule`, the largest lease may always grow.
@@ -73,7 +74,8 @@ struct Ledger {
     waiting: Vec<(Purpose, Arc<str>)>,
     /// The sum of `leases`.
     reserved_bytes: u64,
-    /// The bytes that queries are waiting for. A query that has selected series has allocated them before it waits.
+    /// The bytes that queries are waiting for. They may be in use already, because a query that selects series
+    /// allocates their memory before it waits.
     awaited_bytes: u64,
 }
 
@@ -102,8 +104,8 @@ impl Ledger {
         leases.map(|(id, held)| (*id, held.bytes))
     }
 
-    /// Whether another tenant that holds less memory is waiting for more. Only leases of the same purpose yield to each
-    /// other, because a query may be waiting for its parts.
+    /// Whether `lease` has to wait because another tenant, which holds less memory, is waiting for more. Only leases of
+    /// the same purpose yield to each other, because a query may be waiting for its parts.
     fn must_yield(&self, lease: &Lease) -> bool {
         let held_by = |tenant: &Arc<str>| -> u64 {
             let leases = self.leases.values().filter(|held| held.tenant == *tenant);
@@ -116,7 +118,7 @@ impl Ledger {
 }
 
 impl QueryMemory {
-    /// Memory for queries of at most `per_query_bytes` each.
+    /// Creates the shared memory account. Each query may take at most `per_query_bytes`.
     pub fn new(budget: Arc<MemoryBudget>, per_query_bytes: u64) -> Arc<QueryMemory> {
         Arc::new(QueryMemory {
             shared_bytes: budget.bytes() / BUDGET_PER_SHARED_BYTE,
@@ -132,13 +134,14 @@ impl QueryMemory {
         &self.budget
     }
 
-    /// How much the threads of a query may select together, before the query reserves memory for it.
+    /// Returns how many bytes of series the threads of a query may select together before the query reserves memory for
+    /// them.
     pub(crate) fn bytes_for_threads(&self) -> usize {
         let bytes = self.shared_bytes.min(self.per_query_bytes) / BYTES_PER_SELECTED_BYTE;
         usize::try_from(bytes).unwrap_or(usize::MAX)
     }
 
-    /// Returns an empty lease for what a replica of logs or traces reads for a query.
+    /// Returns an empty lease for the data that a replica of logs or traces reads for a query.
     pub fn lease_for_part(self: &Arc<Self>, tenant: &str, deadline: Instant) -> Arc<Lease> {
         self.lease(Purpose::Part, tenant, deadline)
     }
@@ -199,7 +202,7 @@ impl QueryMemory {
         self.budget.note_queries(ledgers.iter().map(bytes).sum());
     }
 
-    /// Fails if the process is larger than the budget plus all that queries may add to it.
+    /// Fails if the resident memory of the process exceeds the budget plus the most memory that queries may take.
     fn check_resident(&self) -> Result<(), ApiError> {
         let resident = self.budget.resident();
         let budget = self.budget.bytes();
@@ -299,7 +302,7 @@ impl Lease {
         self.set(&mut ledgers, self.purpose, bytes);
     }
 
-    /// Makes the lease at least `bytes` large. Blocks while other queries have the memory.
+    /// Makes the lease at least `bytes` large. Blocks while other queries hold the memory that it needs.
     pub fn grow_to(&self, bytes: u64) -> Result<(), ApiError> {
         self.grow(bytes, QueryMemory::admits)
     }
@@ -362,7 +365,7 @@ impl Lease {
         }
     }
 
-    /// Turns the lease of an evaluated query into one for its result, which takes `bytes` until it is sent.
+    /// Converts the lease of an evaluated query into a lease for its result, which takes `bytes` until it is sent.
     pub(crate) fn keep_for_response(&self, bytes: u64) {
         self.set(&mut self.memory.ledgers.lock(), Purpose::Response, bytes);
     }
@@ -405,7 +408,8 @@ pub struct CancelOnDrop(Arc<Lease>);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
-        // While this holds the lock, the query is either waiting already or has yet to check the flag.
+        // Taking the lock prevents a lost wake-up: while it is held, the query is either waiting already or has yet to
+        // check the flag.
         let _ledgers = self.0.memory.ledgers.lock();
         self.0.canceled.store(true, Relaxed);
         self.0.memory.changed.notify_all();
@@ -418,7 +422,7 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
-    /// 40 MiB for one query, and 20 MiB for all others.
+    /// Returns memory with 40 MiB for the largest query, and 20 MiB for all other queries together.
     fn memory() -> Arc<QueryMemory> {
         QueryMemory::new(MemoryBudget::new(120 * MIB), 40 * MIB)
     }

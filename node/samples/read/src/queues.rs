@@ -1,12 +1,14 @@
-//! The queues of the read path. Work that another kind of work waits for has its own queue. With shared permits, nodes
-//! that wait for each other's parts would deadlock, and a tenant's dashboards would delay its rules and scrapes. Reads
-//! of the archive have their own queues too, because they keep their permits for as long as the object store hangs.
+//! The queues of the read path.
+//!
+//! If one kind of work waits for another kind, the two have separate queues. With shared permits, nodes that wait for
+//! each other's parts would deadlock, and a tenant's dashboards would delay its rules and scrapes. Reads of the archive
+//! have their own queues too, because they keep their permits for as long as the object store hangs.
 
 use quorate_runtime::{Bound, FairQueue, QueueOptions, Reserve};
 
 use crate::tier::Tier;
 
-/// One permit in this many is reserved for tenants that have no running request.
+/// The fraction `1 / SLOTS_PER_RESERVED_SLOT` of the permits is reserved for tenants that have no running request.
 const SLOTS_PER_RESERVED_SLOT: usize = 8;
 
 #[derive(Debug)]
@@ -29,8 +31,8 @@ pub(crate) struct Queues {
 }
 
 impl Queues {
-    /// Creates the queues. Only those of clients need a limit on waiting requests. The others are bounded by the
-    /// queries, rules and targets that cause their requests.
+    /// Creates the queues. Only the queues for clients need a limit on waiting requests. The length of the other queues
+    /// is bounded by the number of queries, rules and targets that cause their requests.
     pub(crate) fn new(max_concurrent: usize, max_waiting_per_tenant: Bound) -> Queues {
         let options = |name, requests| QueueOptions {
             max_running: Bound::set_by("read.max_concurrent", max_concurrent),

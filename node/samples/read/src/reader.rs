@@ -39,7 +39,7 @@ use super::tier::{Tier, due_until_ms};
 pub struct ReaderOptions {
     /// How replicas are chosen.
     pub policy: ReplicaPolicy,
-    /// Whether a slow read of a replica on another node is sent to a second one too.
+    /// Whether to hedge: if a read of a replica on another node is slow, it is sent to a second replica too.
     pub hedge: bool,
     /// Bounds of one selection at a replica.
     pub select: SelectLimits,
@@ -47,9 +47,9 @@ pub struct ReaderOptions {
     pub memory: Arc<QueryMemory>,
     /// A read of a replica on another node fails if it returns more samples than this.
     pub max_samples: u64,
-    /// The permits of each queue: that of queries, that of their parts, and so on.
+    /// The number of permits in each queue, such as the queue of queries and the queue of their parts.
     pub max_concurrent: u32,
-    /// The queries of one tenant that may wait for a permit.
+    /// The maximum number of one tenant's queries that may wait for a permit.
     pub max_waiting_per_tenant: Bound,
     /// Whether to push parts of queries down to the replicas when not every shard is local.
     pub push_down: bool,
@@ -184,8 +184,9 @@ impl Reader {
         &self.options.select
     }
 
-    /// Returns the time up to which samples may be archived, or `None` if none are. Reads of later samples don't wait
-    /// for the store. This node may hold no replica of a shard, so days that are due for archiving count too.
+    /// Returns the time up to which samples may be archived, or `None` if no samples can be. Reads of later samples
+    /// don't wait for the store. Days that are due for archiving count as archived too, because this node can't see
+    /// what was archived in a shard of which it holds no replica.
     pub(super) fn archived_until_ms(&self) -> Option<i64> {
         let view = self.view.get()?;
         let local_ms = view.tenants.limit(&LOCAL_RETENTION, None, &view.limits);
@@ -199,7 +200,8 @@ impl Reader {
         Tier::of(oldest_ms, SystemClock.now_ms(), || self.archived_until_ms())
     }
 
-    /// Like `tier`, but for a read of this node's replica of a shard. `oldest_ms` is `None` for a read of no samples.
+    /// Like `tier`, but for a read of this node's replica of a shard. `oldest_ms` is `None` if the read needs no
+    /// samples.
     pub(super) fn tier_here(&self, shard: u32, oldest_ms: Option<i64>) -> Tier {
         let archived_until_ms = || self.shards.get(shard)?.storage().archived_until_ms();
         Tier::of(
@@ -210,8 +212,11 @@ impl Reader {
     }
 
     /// Reads series of one shard from a replica that satisfies the session's read level. Each replica is normally tried
-    /// once. There are further tries if a replica only has to catch up, if the shard is moving, or if no replica knew
-    /// its age and the leader has now given a read index.
+    /// once. The read is retried in these cases:
+    ///
+    /// * A replica only has to catch up.
+    /// * The shard is moving.
+    /// * No replica knew its own staleness, and the leader has now given a read index.
     pub async fn read(
         &self,
         session: &Session,
@@ -557,7 +562,7 @@ impl Reader {
         if let Some(listed) = listed {
             return Ok(listed);
         }
-        // A node up to 0.7.0 can only send the labels of all series that match.
+        // A node of release 0.7.0 or older can't build the list, so read the labels of all matching series from it.
         let query = ShardQuery {
             shard,
             matchers: listing.matchers,

@@ -160,7 +160,8 @@ fn sent_family((family, metadata): (String, Metadata)) -> FamilyMetadata {
     }
 }
 
-/// Splits a shard's response into messages of bounded size. The last message is not marked as the last.
+/// Splits a shard's response into messages of bounded size. The caller still has to mark the last message as the end of
+/// the response.
 pub(super) fn messages(found: ShardExtras) -> Vec<ReadExtrasResponse> {
     let mut all = vec![ReadExtrasResponse::default()];
     let mut bytes = 0;

@@ -119,7 +119,8 @@ pub(super) fn level_asked(max_staleness_ms: Option<u64>, min_applied: u64) -> Le
 /// the node.
 fn failed(node: u64, status: &Status) -> ApiError {
     let code = match code_of(status) {
-        // The table of peers has forgotten a removed node, or doesn't have a new one yet.
+        // The peer table doesn't have the node, because the node was removed or is new. So this node's view of the
+        // cluster is stale.
         ErrorCode::NotFound => ErrorCode::StaleRing,
         code => code,
     };

@@ -1,8 +1,8 @@
 //! Decides how many shards a query reads at the same time. The shards that are read together form a *round*.
 //!
 //! A query can wait for memory only between two rounds, so it reads one shard per round while the results are large. If
-//! reads spend most of their time waiting, for a distant node or a lagging replica, several run concurrently. If reads
-//! are CPU-bound, they are divided among the query's threads, as far as the node has memory for their results.
+//! reads spend most of their time waiting for a distant node or a lagging replica, several reads run concurrently. If
+//! reads are CPU-bound, they are divided among the query's threads, as far as the node has memory for their results.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -25,7 +25,8 @@ pub(crate) const SHARDS_AT_A_TIME: usize = 16;
 const GROWTH: usize = 4;
 /// The results of one round should take no more memory than this.
 const ROUND_BYTES: usize = 8 << 20;
-/// Reading shards together gains little until a round has waited this long.
+/// Shards are read concurrently only after a round has waited at least this long, because shorter waits leave little to
+/// gain.
 const LONG_WAIT: Duration = Duration::from_millis(20);
 /// The minimum work per shard that justifies threads. Below it, starting and joining a thread takes longer than the
 /// read.
@@ -148,8 +149,8 @@ impl<I: Iterator<Item = u32>> Rounds<I> {
     }
 }
 
-/// Awaits `work`, and also returns for how long it was pending. Only that time can be saved by reading shards together:
-/// a local read computes on this thread, so it can't overlap with another.
+/// Awaits `work`, and also returns how long it was pending. Only the pending time can be saved by reading shards
+/// together: a local read computes on this thread, so it can't overlap with another read.
 async fn with_wait<T>(work: impl Future<Output = T>) -> (T, Duration) {
     let mut work = pin!(work);
     let mut waited = Duration::ZERO;
@@ -204,7 +205,8 @@ mod tests {
         assert_eq!(rounds_of(8, LONG_WAIT, ROUND_BYTES / 3).await, [1, 3, 3, 1]);
     }
 
-    /// For each round, its shards and the threads that have read them, if each read works long and returns `bytes`.
+    /// Returns, for each round, its shards and the number of threads that read them. Each read keeps its thread busy
+    /// for a long time, and returns `bytes`.
     fn working_rounds(threads: usize, bytes: usize) -> Vec<(Vec<u32>, usize)> {
         let runtime = tokio::runtime::Builder::new_multi_thread().build().unwrap();
         let mut rounds = Rounds::new(0..8, threads, 1_000);

@@ -1,5 +1,5 @@
-//! One query's reads: for each shard the replica to ask, what it must have applied, and what was
-//! read in the end.
+//! The state of one query's reads. For each shard, it has the replica to ask, the index that the replica must have
+//! applied, and a report of what was read.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -18,8 +18,8 @@ use crate::fetched::Fetched;
 use crate::memory::{QueryMemory, Received};
 use crate::tier::Tier;
 
-/// The timeout of the second request for read indexes. A query that accepts partial results makes it after the first
-/// request has failed, to find out which leaders do answer.
+/// The timeout of the second request for read indexes. If the first request fails, a query that accepts partial results
+/// makes the second request to find out which leaders do answer.
 const READ_INDEX_AGAIN: Duration = Duration::from_secs(1);
 
 /// The read level of a query, with its bound.
@@ -28,9 +28,9 @@ pub enum Level {
     /// The query sees every write that was acknowledged before it began, and everything that any response had shown by
     /// then.
     Linearizable,
-    /// Sees every write acknowledged longer ago than this.
+    /// The query sees every write that was acknowledged longer ago than this.
     Bounded(Duration),
-    /// Sees what the replica has.
+    /// The query sees whatever the replica has applied.
     Local,
 }
 
@@ -60,7 +60,7 @@ pub struct ShardQuery<'a> {
     pub needs: Needs<'a>,
     /// Whether samples are read too, or only labels.
     pub samples: bool,
-    /// A replica on another node may stop after the series with which it has sent this many samples.
+    /// A replica on another node may stop early, at the end of a series, as soon as it has sent this number of samples.
     pub enough_samples: Option<u64>,
     /// Whether the samples won't be read again soon. This node's replica then keeps them out of the block cache.
     pub is_read_once: bool,
@@ -78,7 +78,7 @@ pub struct Session {
     pub(super) fetched: Fetched,
     /// Whether this node has failed to read the archive, so that only other replicas are asked.
     avoids_own: AtomicBool,
-    /// The tenant asked for.
+    /// The tenant whose data is read.
     pub tenant: Arc<str>,
     /// The read level.
     pub level: Level,
@@ -174,12 +174,14 @@ impl Session {
         }
     }
 
-    /// Makes further reads avoid the replicas of this node, `own`, and returns whether it did. That happens only if the
-    /// session has read such a replica and accepts no partial result.
+    /// Makes further reads avoid the replicas of this node, whose id is `own`. This takes effect only if the session
+    /// has read such a replica and accepts no partial result. Returns whether it took effect.
     ///
-    /// A local read opens the archive only during the evaluation, when the router can no longer try another replica.
+    /// The router can't do this failover itself: a local read opens the archive only during the evaluation, when the
+    /// router can no longer try another replica.
     pub(super) fn avoid_own(&self, own: u64) -> bool {
-        // A partial response would lack the shards that only this node can serve, and hide the store's error.
+        // A query that accepts partial results doesn't fail over. Its response would lack the shards that only this
+        // node can serve, and would hide the store's error.
         let is_worth = !self.partial && self.done.lock().keys().any(|(_, node)| *node == own);
         self.avoids_own.store(is_worth, Relaxed);
         is_worth
@@ -202,7 +204,8 @@ impl Session {
     /// The result of reading a shard, or an empty one if the read failed and the query accepts partial results.
     pub fn or_missing<T: Default>(&self, shard: u32, read: Result<T, ApiError>) -> Result<T, ApiError> {
         match read {
-            // All shards use the same store. Omitting the shards that need it would hide their local samples too.
+            // An unavailable archive fails even a query that accepts partial results. All shards use the same store,
+            // and omitting every shard that needs the store would hide the local samples of those shards too.
             Err(error) if error.code == ErrorCode::ArchiveUnavailable => Err(error),
             Err(error) if self.partial && error.code.retryable() && self.remaining().is_ok() => {
                 self.missing.lock().entry(shard).or_insert(error.message);
@@ -234,9 +237,9 @@ impl Session {
         }
     }
 
-    /// Asks the leader of `shard` for its read index, so that a replica can satisfy a `bounded` read although none
-    /// knows its age. This happens after a start, before any replica has had contact with a leader. Returns `false` if
-    /// the shard's level is not `bounded`.
+    /// Asks the leader of `shard` for its read index, so that a `bounded` read can be served although no replica knows
+    /// its own staleness. That is the case after a start, before any replica has had contact with a leader. Returns
+    /// `false` if the shard's level is not `bounded`.
     pub async fn strengthen(&self, indexes: &ReadIndexes, shard: u32) -> Result<bool, ApiError> {
         if !matches!(self.level_of(shard), Level::Bounded(_)) {
             return Ok(false);
@@ -256,7 +259,7 @@ impl Session {
         received
     }
 
-    /// Counts what another node sent.
+    /// Counts the bytes that another node sent.
     pub fn count_received(&self, bytes: usize) {
         self.received_bytes.inc_by(bytes as u64);
     }
@@ -296,8 +299,8 @@ impl Session {
     }
 }
 
-/// Returns the read indexes that `ask` finds, and notes in `missing` why each other shard has none. Each shard gets a
-/// request of its own, because a request for several shards reports only its first failure.
+/// Returns the read indexes that `ask` finds. For each shard without a read index, notes the reason in `missing`. Each
+/// shard gets a request of its own, because a request for several shards reports only its first failure.
 async fn read_index_of_each<F: Future<Output = (BTreeMap<u32, u64>, Option<ApiError>)>>(
     shards: &[u32],
     ask: impl Fn(u32) -> F,

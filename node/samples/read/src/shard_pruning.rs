@@ -3,12 +3,13 @@
 use quorate_ring::{Ring, target_key, target_keys};
 use quorate_series::{Matcher, Values};
 
-/// If a selector names more targets than this, all shards are asked, because that many targets touch most shards anyway.
+/// If a selector names more targets than this, all shards are read, because the targets would be spread over most
+/// shards anyway.
 const TARGETS_MAX: usize = 64;
 
-/// Returns the shards that may hold series matching `matchers`, in ascending order. If the matchers fix `job` and
-/// `instance`, these are the shards of those scrape targets, and otherwise all of `shards`. Dashboards fix the two
-/// labels with `=~`, to one value or to several.
+/// Returns the shards that may hold series matching `matchers`, in ascending order. If the matchers restrict `job` and
+/// `instance` to known values, the result is the shards of those scrape targets. Otherwise it is all of `shards`.
+/// Matchers with `=~` count too, because dashboards use them to select one value or several.
 pub(super) fn shards_of(ring: &Ring, shards: &[u32], tenant: &str, matchers: &[Matcher]) -> Vec<u32> {
     let touched = matching_shards(ring, tenant, matchers);
     touched.unwrap_or_else(|| shards.to_vec())

@@ -31,7 +31,7 @@ use super::rounds::{SHARDS_AT_A_TIME, read_shards};
 use super::session::{Session, ShardQuery};
 use super::shard_pruning::shards_of;
 
-/// How often a query that waits for other nodes asks whether to stop.
+/// How often a query that waits for other nodes checks whether it was aborted.
 const ABORT_CHECKS: Duration = Duration::from_millis(50);
 
 /// All shards of the cluster, read for one query. Its calls block, so it is used on a thread of its own.
@@ -44,7 +44,7 @@ pub(super) struct ClusterSource {
     pub view: Arc<View>,
     /// The query's memory.
     pub memory: Arc<Lease>,
-    /// Runs what has to be awaited.
+    /// The runtime on which the blocking calls await futures.
     pub runtime: Handle,
     /// The maximum number of threads that select series at once.
     pub threads: usize,
@@ -120,8 +120,8 @@ impl Changing for ClusterSource {
         let shards = self.session.shards().iter().copied();
         ShardLayout {
             ring_epoch: self.view.ring.epoch(),
-            // Floating-point sums depend on the order of addition, so a result depends on which shards are evaluated on
-            // other nodes.
+            // The layout includes the shards that are evaluated on other nodes, because they affect the order of
+            // floating-point additions, and therefore the result.
             apart: if self.evaluates_parts() {
                 shards.filter(|shard| !is_here(shard)).collect()
             } else {
@@ -217,7 +217,8 @@ impl Source for ClusterSource {
         let mut bytes = 0;
         for selected in self.select_by_shard(request) {
             let selected = selected.map_err(SourceError::new)?;
-            // The engine accounts for these series too, but only after all shards have been read.
+            // Reserve memory after each shard. The engine accounts for these series too, but only after all shards have
+            // been read.
             bytes += cursors_bytes(&selected) as u64;
             self.memory.reserve(bytes)?;
             all.extend(selected);

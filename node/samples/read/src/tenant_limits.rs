@@ -89,8 +89,8 @@ impl TenantLimits {
     }
 }
 
-/// The longest time range that one selector of a query reads. An offset moves that range and doesn't lengthen it.
-/// `lookback_ms` is what an instant selector adds.
+/// Returns the longest time range that one selector of a query reads. An offset moves that range and doesn't lengthen
+/// it. `lookback_ms` is the length that an instant selector adds to the range.
 pub(crate) fn longest_range_ms(expr: &Expr, query: DurationContext, lookback_ms: i64) -> i64 {
     // A duration that can't be resolved counts as 0 here. The evaluation reports the error.
     let millis = |duration: &DurationValue| duration.resolve_ms(query).unwrap_or(0);

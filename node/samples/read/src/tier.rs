@@ -19,7 +19,7 @@ pub(crate) enum Tier {
 
 impl Tier {
     /// Returns the tier of a read of samples from `oldest_ms` on. `archived_until_ms` isn't called for a read within
-    /// the last day, because no `local_retention` archives that day.
+    /// the last day, because that day is never archived, whatever `local_retention` is.
     pub(crate) fn of(oldest_ms: i64, now_ms: i64, archived_until_ms: impl FnOnce() -> Option<i64>) -> Tier {
         if oldest_ms < now_ms - DAY_MS && archived_until_ms().is_some_and(|until_ms| oldest_ms <= until_ms) {
             Tier::Archive
@@ -86,7 +86,7 @@ pub(crate) fn oldest_read_ms(expr: &Expr, times: (i64, i64, i64), lookback_ms: i
         }
         left.extend(expr.children().into_iter().map(|child| (child, first_ms)));
     }
-    // Ranges with `anchored` or `smoothed` look back too.
+    // The lookback is subtracted for all selectors, because ranges with `anchored` or `smoothed` use it too.
     oldest_ms.saturating_sub(lookback_ms)
 }
 

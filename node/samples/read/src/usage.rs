@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 const NAME: &str = "__name__";
 /// The metric that `info` looks up unless its second argument names other metrics.
 const TARGET_INFO: &str = "target_info";
-/// About what an entry takes beyond its text.
+/// The approximate memory that an entry takes in addition to its text.
 const ENTRY_BYTES: usize = 80;
 /// The memory limit for the entries of one tenant, which is enough for about 17,000 metrics.
 const MAX_TENANT_BYTES: usize = 2 << 20;
@@ -62,7 +62,7 @@ impl Read {
         if kept.is_empty() {
             return vec![Read::Everything];
         }
-        // PromQL refuses a selector that matches a series without labels.
+        // PromQL refuses a selector that matches a series without labels, so add a matcher that requires a name.
         if kept.iter().all(Matcher::matches_empty) {
             kept.extend(Matcher::new(MatchOp::Ne, NAME, ""));
         }
@@ -93,7 +93,7 @@ impl Read {
     fn bytes(&self) -> usize {
         match self {
             Read::Metric(text) | Read::Selector(text) => ENTRY_BYTES + text.len(),
-            // A tenant always has room for these.
+            // These reads count as 0 bytes, so that they can always be recorded.
             Read::Everything | Read::Unknown => 0,
         }
     }
@@ -158,9 +158,9 @@ impl Usage {
         self.note(tenant, reads.collect(), SystemClock.now_ms());
     }
 
-    /// Notes a stream of samples. An export of everything reads a few metrics at a time, by adding a matcher for their
-    /// names to `{__name__!=""}`. Such a selector is recorded as `Read::Everything`, and not as a read of those
-    /// metrics.
+    /// Records a streamed read of samples. An export of all series reads a few metrics at a time, with a selector that
+    /// has `{__name__!=""}` and a matcher for the names of those metrics. Such a selector is recorded as
+    /// `Read::Everything`, and not as a read of those metrics.
     pub(crate) fn note_stream(&self, tenant: &Arc<str>, sets: &[Vec<Matcher>]) {
         match sets {
             [set] if set.iter().all(|matcher| matcher.name() == NAME) && set.iter().any(passes_all) => {
@@ -170,8 +170,8 @@ impl Usage {
         }
     }
 
-    /// Records a listing of series or labels, if its selector names a metric. The listings of dashboard variables do
-    /// so, and depend on that metric. Other listings only browse.
+    /// Records a listing of series or labels, but only if its selector names a metric. The listings of dashboard
+    /// variables name a metric, and depend on it. Other listings only browse, so they don't count as a use.
     pub(crate) fn note_listing(&self, tenant: &Arc<str>, sets: &[Vec<Matcher>]) {
         let is_named = |set: &&Vec<Matcher>| {
             set.iter()
@@ -216,7 +216,8 @@ impl Usage {
         }
     }
 
-    /// Limits the entries of all tenants from now on, because each becomes a series.
+    /// Limits the total number of entries of all tenants from now on. The limit is needed because each entry is stored
+    /// as a series.
     pub fn limit_entries(&self, max_entries: usize) {
         self.tenants.lock().max_entries = Some(max_entries);
     }
@@ -363,7 +364,8 @@ mod tests {
             ["a", "b", "c", "a"].map(|name| note(0, name)),
             [true, true, false, true]
         );
-        // The first tenant's third entry says that it has read more.
+        // The first tenant already has three entries: two metrics, and the `Read::Unknown` that stands for its further
+        // reads.
         assert!((3..2 * TENANT_SHARE).all(|tenant| note(tenant, "a")));
         assert!(!note(1, "a"));
         usage.expire(2 * KEPT_MS);

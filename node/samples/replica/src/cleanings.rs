@@ -1,4 +1,5 @@
-//! Requests to remove deleted samples from this node's disk now. Requests that wait at the same time share one pass.
+//! Requests to remove deleted samples from this node's disk immediately. Requests that wait at the same time share one
+//! *pass* over the replicas (see the module `passes`).
 
 use tokio::sync::{Notify, watch};
 
@@ -17,7 +18,7 @@ pub enum CleaningError {
 struct Progress {
     /// The number of the last request.
     asked: u64,
-    /// The requests up to this one are answered.
+    /// All requests up to this number have been answered.
     answered: u64,
     error: Option<CleaningError>,
 }

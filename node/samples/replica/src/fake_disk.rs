@@ -1,4 +1,4 @@
-//! [`Resources`] for the tests of this crate and of those above it.
+//! A fake of [`Resources`] for the tests of this crate and of the crates that depend on it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

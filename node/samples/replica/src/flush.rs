@@ -1,5 +1,6 @@
-//! The steps of a flush and of a merge. First, rows are written that nothing refers to yet. Then one synced row
-//! switches to them. Finally, the log entries that they made superfluous are purged.
+//! The steps of a flush and of a merge. First, rows are written that nothing refers to yet. Then the shard's meta row
+//! is synced, which makes the new rows take effect. Finally, the log entries that the new rows have made superfluous
+//! are purged.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -11,8 +12,8 @@ use quorate_storage::{CompactedBlock, PendingFlush, Shard, StorageError};
 
 use super::{NoSpaceToFlush, Resources, ShardReplica};
 
-/// Log entries kept after a flush, so that a replica that is only a little behind catches up from the
-/// log and needs no snapshot.
+/// The number of log entries that are kept after a flush, so that a replica that is only a little behind catches up
+/// from the log and needs no snapshot.
 pub const KEEP_ENTRIES: u64 = 512;
 /// How long to wait for a purge. A purge is held up while entries are sent to another replica.
 const PURGE_WAIT: Duration = Duration::from_secs(1);
@@ -32,15 +33,16 @@ pub async fn flush<R: AsyncRuntime>(
     make_durable(shard, pending, log).await
 }
 
-/// Replaces the inputs of a merge with the merged generation. Returns `false` if that took no effect, because the
-/// replica was dropped meanwhile or the process is stopping.
+/// Replaces the inputs of a merge with the merged block. Returns `false` if the replacement didn't take effect, because
+/// the replica was dropped meanwhile or the process is stopping.
 pub async fn swap<R: AsyncRuntime>(
     shard: &Arc<Shard>,
     merged: CompactedBlock,
     log: &RaftLog<R>,
 ) -> Result<bool, StorageError> {
     let begun = blocking(shard, move |shard| shard.begin_swap(merged)).await;
-    // A replica that was dropped refuses; there is nothing left to do for it.
+    // A replica that was dropped refuses the swap. That is no error, because there is nothing left to do for such a
+    // replica.
     let Ok(Ok(Some(pending))) = begun else {
         return Ok(false);
     };
@@ -93,8 +95,8 @@ pub async fn flush_replica(replica: &ShardReplica, log: &RaftLog) -> Result<Opti
     Ok(index)
 }
 
-/// Ends the flush of a group of any kind: purges its log up to [`KEEP_ENTRIES`] before the index that became durable.
-/// A flush that failed ends the process, because the log alone would grow without bound.
+/// Ends the flush of a group of any kind: purges its log, except for the last [`KEEP_ENTRIES`] flushed entries. If the
+/// flush failed, this ends the process, because without flushes the log would grow without bound.
 pub async fn purge_after_flush(group: &Group, flushed: Result<Option<u64>, impl Display>) {
     let index = flushed.unwrap_or_else(|error| {
         // A panic with a backtrace would not help: the cause is the disk, and the message names it.
@@ -147,7 +149,8 @@ async fn blocking<T: Send + 'static>(
 fn done<T>(result: std::io::Result<Result<T, StorageError>>) -> Result<T, StorageError> {
     match result {
         Ok(result) => result,
-        // A panic aborts the process through its hook, so only cancellation at shutdown is left.
+        // The task has either panicked or been cancelled. A panic aborts the process through the panic hook, so this
+        // can only be a cancellation at shutdown.
         Err(_) => std::process::abort(),
     }
 }

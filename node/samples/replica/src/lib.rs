@@ -1,5 +1,5 @@
-//! One replica of a shard: storage as the state machine of a Raft group, and what keeps both small: flushes,
-//! merges and purges. The simulation runs the same code.
+//! One replica of a shard: storage as the state machine of a Raft group, and the flushes, merges and purges that keep
+//! the storage and the log small. The simulation runs the same code.
 
 mod cleanings;
 mod fake_disk;

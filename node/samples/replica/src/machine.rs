@@ -20,7 +20,7 @@ pub trait Observer: Send + Sync + 'static {
     /// The transfer of a snapshot has begun.
     fn install_begins(&self) {}
 
-    /// A chunk of the snapshot was written, or failed to be. Files may have been ingested.
+    /// Called after each attempt to write a chunk of the snapshot, even a failed one. RocksDB may have ingested files.
     fn chunk_written(&self) {}
 
     /// The shard switched to a snapshot's state, which is durable.
@@ -165,8 +165,8 @@ impl SnapshotReader for Chunks {
     }
 
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
-        // SCB-1: a damaged replica fails here, and not when the snapshot is taken. Failing there would stop the Raft
-        // group, which also takes a snapshot to purge its log.
+        // SCB-1: a damaged replica fails here, when a chunk is read, and not when the snapshot is taken. An error in
+        // taking a snapshot would stop the Raft group, because the group also takes snapshots to purge its log.
         if let Some(damage) = self.1.damage() {
             return Err(io(damage));
         }

@@ -19,7 +19,8 @@ use super::{RaftLog, Resources, ShardReplica, Shards};
 /// The maximum number of index flushes per replica in one pass, so that the pass ends even if deletions keep coming.
 /// One flush removes up to a quarter of a million deleted series from the index.
 const INDEX_FLUSHES_MAX: u32 = 1_000;
-/// After an ordinary merge has failed, none begins for this long. It would fail again, and may fill the disk each time.
+/// After an ordinary merge has failed, no other ordinary merge begins for this long. A retry would probably fail too,
+/// and each attempt may fill the disk.
 const FAILURE_PAUSE: Duration = Duration::from_secs(60);
 
 /// What merges did since the start of the process.
@@ -58,7 +59,8 @@ impl CompactionStats {
 
 /// The disk space that purged entries of a node's logs still take.
 pub trait LogSpace: Send + Sync {
-    /// Closes the current segment, so that all that was written so far can be removed once it is purged.
+    /// Closes the journal's current segment, so that everything that was written so far can be removed after it is
+    /// purged.
     fn close_segment(&self);
     /// Removes the closed segments now, including those with entries that are not purged. Returns `false` if it has to
     /// be called again. This call blocks.

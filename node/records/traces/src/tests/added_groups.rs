@@ -57,7 +57,8 @@ impl Cluster {
         self.testbed.command(&Command::Members(set)).await
     }
 
-    /// Returns the placement, once all nodes know it, and the time of its switch.
+    /// Raises the number of span groups to `count`, and waits until all nodes know the new placement. Returns the
+    /// placement and the time of its switch.
     async fn grow(&self, count: u32) -> (Placement, u64) {
         assert_eq!(self.set_groups(count.into()).await, Reply::Done);
         let known = self
@@ -87,7 +88,7 @@ impl Cluster {
             .unwrap();
     }
 
-    /// The spans that the leader of each group has, copies included.
+    /// Returns the number of spans on the leader of each group, including duplicates.
     async fn stored(&self, placement: &Placement) -> Vec<u64> {
         let mut counts = Vec::new();
         for group in placement.groups() {
@@ -106,7 +107,7 @@ impl Cluster {
     }
 }
 
-/// One span of each trace, with the given id and name. Span 1 is the parent of the others.
+/// Returns a request with one span for each trace, with the given id and name. Span 1 is the parent of all other spans.
 fn spans(span_id: u64, name: &str, start_ns: u64) -> DecodedSpans {
     let mut request = request(1..=TRACES);
     for (span, offset_ns) in request.spans.iter_mut().zip(0..) {
@@ -183,7 +184,8 @@ async fn traces_that_run_while_groups_are_added_are_stored_once_and_found_whole(
     for query in ["{} | count() = 1", "{ name = `root` } !> { name = `child` }"] {
         assert_eq!(ids(&found(query).await), [0; 0], "{query}");
     }
-    // This is the documented limit: no part of a trace in two groups matches alone.
+    // This is a documented limitation: a structural query doesn't match a trace whose parent and child spans are in
+    // different groups.
     let mut in_one_group = all.clone();
     in_one_group.retain(|id| placement.groups_of("a", (*id).into()).count() == 1);
     assert_eq!(
@@ -238,7 +240,8 @@ async fn a_node_that_misses_added_groups_serves_only_until_they_take_writes() {
     assert_eq!(newest(&stale, "a", 100).await.len() as u64, TRACES);
     let (placement, switch_ns) = cluster.grow(4).await;
 
-    // While its lease lasts, the stale node accepts writes and its reads miss none, whatever their timestamps.
+    // While its lease lasts, the stale node accepts writes, and its reads see all written spans, whatever their
+    // timestamps.
     stale
         .store("test", &caller("a"), &spans(2, "child", cluster.now_ns()))
         .await

@@ -156,7 +156,8 @@ fn parts() -> impl Strategy<Value = (&'static str, String)> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// A pipeline makes the query read whole traces, although `coalesce()` changes nothing here.
+    /// The same query with `coalesce()` is the reference: that stage makes the query read whole traces, and doesn't
+    /// change the result.
     #[test]
     fn columns_give_the_same_series_as_whole_traces(
         entries in vec((vec(span(), 1..10), any::<bool>()), 1..4),

@@ -19,8 +19,8 @@ pub fn start(context: &Context) -> Arc<Cleaner> {
     let options = CleaningOptions {
         cache_bytes: config.cleaning_cache_bytes.bytes(),
         max_window_bytes: config.max_aggregation_bytes.bytes(),
-        // The requests of an HA standby are held until the elected replica has sent its samples, so they must leave
-        // memory for that replica's requests.
+        // The requests of an HA standby are held until the elected replica has sent its samples. They may use only a
+        // part of the memory for writes, so that the elected replica's requests still fit.
         max_held_bytes: config.max_bytes_in_flight.0 / 4,
     };
     let backend = Arc::new(ClusterBackend(context.clone()));

@@ -22,7 +22,7 @@ use crate::stored::{self, Sample};
 
 /// The label under which the writes of results are counted.
 const PROTOCOL: &str = "aggregation";
-/// The pause after a failure, or after another node has changed the progress first.
+/// The pause after a failure, or after this node has lost a race with another node to update the progress.
 const PAUSE_MS: i64 = 1_000;
 const MAX_WAIT_MS: i64 = 60_000;
 /// The timeout of one read or write.
@@ -103,11 +103,11 @@ impl Aggregator<'_> {
             .map(|rule| (progress.done_ms.div_euclid(rule.interval_ms) + 1) * rule.interval_ms);
         let end_ms = ends.min().unwrap_or(now_ms);
         if now_ms < aggregation.due_ms(end_ms) {
-            // The wait is capped, because the clock may jump during a longer one.
+            // The wait is capped, because the clock may jump during a long wait.
             return Ok((aggregation.due_ms(end_ms) - now_ms).min(MAX_WAIT_MS));
         }
         if !backend.owns_aggregation(tenant) {
-            // The current owner makes progress during the wait, so the step starts over afterwards.
+            // The current owner advances the progress while this node waits, so the step starts over afterwards.
             backend.aggregation_acquired(tenant).await;
             return Ok(0);
         }
@@ -128,7 +128,8 @@ impl Aggregator<'_> {
                 .await
             {
                 Ok(()) => {}
-                // A retry would fail in the same way, and hold up all later windows.
+                // These errors are not retried, because a retry would fail in the same way and hold up all later
+                // windows.
                 Err(error)
                     if matches!(
                         error.code,
@@ -221,7 +222,8 @@ impl Aggregator<'_> {
             let value = totals.get(labels).map_or(*value, |(_, before)| before + value);
             batch.push_series(labels, [(end_ms, value)], &limits)?;
         }
-        // Only the write is retried: starting the window again would never get past a tenant's rate limit.
+        // Only the write is retried. If the whole window were started again, its results would never get past a
+        // tenant's rate limit.
         let stored = hold(caller.deadline, || async {
             let outcome = write.store(PROTOCOL, &caller, &batch).await;
             outcome.failure.map_or(Ok(outcome.report), Err)

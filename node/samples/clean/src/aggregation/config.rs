@@ -65,7 +65,7 @@ impl Aggregation {
 
     /// Returns the oldest timestamp that an input may have if it arrives now.
     pub(crate) fn open_ms(&self, backend: &dyn Backend, tenant: &str) -> Result<i64, ApiError> {
-        // Raising the delay must not reopen a finished window.
+        // The progress is a lower bound too, so that raising the delay doesn't reopen a finished window.
         let (progress, _) = documents::get::<Progress>(backend, tenant, Key::Progress)?;
         Ok(progress
             .filter(|progress| !documents::is_from_future(backend, progress.done_ms))

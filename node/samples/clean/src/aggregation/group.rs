@@ -43,7 +43,7 @@ const NAMES: [(&str, Output); 16] = [
 ];
 
 impl Output {
-    /// Parses an item of `outputs`. Also returns the word that it adds to metric names.
+    /// Parses an item of `outputs`. Returns the word that the item adds to metric names, and the item's outputs.
     pub(super) fn parse(text: &str) -> Result<(&'static str, Vec<Output>), String> {
         if let Some(rest) = text.strip_prefix("quantiles(") {
             let phi = |text: &str| {
@@ -153,8 +153,8 @@ impl Group {
         }
     }
 
-    /// Adds a counter. If it has no sample `before` and appears at `new_from_ms` or later, it is assumed to have
-    /// started at zero.
+    /// Adds the rise of a counter. `before` is the counter's last sample before the window. A counter that has no such
+    /// sample, and whose first sample is at `new_from_ms` or later, is assumed to have started at zero.
     pub(super) fn add_rise(&mut self, rise: &Rise, before: Option<Sample>, new_from_ms: i64) {
         if before.is_none() && rise.first.0 >= new_from_ms {
             self.beginnings += rise.first.1;

@@ -78,7 +78,8 @@ impl Rule {
                     .at(node, format!("`{key}` is not supported: {why}"));
             }
         }
-        // Samples always count in the window of their own time.
+        // These two flags are accepted but ignored, because a sample always counts in the window that contains its
+        // timestamp.
         fields.flag("enable_windows");
         fields.flag("ignore_old_samples");
         let staleness_ms = duration_ms(&mut fields, "staleness_interval", interval_ms, interval_ms);

@@ -15,8 +15,8 @@ pub(super) struct Window<'a> {
     rule: &'a Rule,
     /// The first millisecond after the window.
     end_ms: i64,
-    /// The time from which a counter that appears counts as new. One that appears earlier may be an old counter that
-    /// the rule didn't match before.
+    /// A counter whose first sample is at this time or later counts as new. A counter that appears earlier may be an
+    /// old counter that the rule didn't match before.
     new_from_ms: i64,
     groups: HashMap<Labels, Group>,
     /// The counters for which no sample before the window was read. Each item has the counter's labels, its group's
@@ -108,7 +108,8 @@ impl<'a> Window<'a> {
         self.unmatched.iter().map(|(input, ..)| input.clone()).collect()
     }
 
-    /// The results, sorted by labels. `earlier` has the last samples of the counters that have paused.
+    /// Returns the results, sorted by labels. For each counter that has paused, `earlier` has its last sample before
+    /// the window.
     pub(super) fn finish(mut self, earlier: &HashMap<Labels, Sample>) -> Vec<(Labels, Output, f64)> {
         for (input, labels, rise) in self.unmatched {
             self.groups.entry(labels).or_default().add_rise(

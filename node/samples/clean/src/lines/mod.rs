@@ -17,8 +17,8 @@ use self::selection::{Selection, Selector};
 /// The maximum number of rules of each kind. Every line is tested against all of them, and the redactions that apply to
 /// a line are kept as the bits of a `u64`.
 const MAX_RULES: usize = u64::BITS as usize;
-/// How many bytes replacements may add to a line, and again to its stream, so that the line still fits into a Raft log
-/// entry.
+/// The maximum number of bytes that replacements may add to a line, so that the line still fits into a Raft log entry.
+/// The same limit applies separately to the line's stream.
 const MAX_GROWTH_BYTES: usize = 4 << 10;
 
 /// The section `lines` of a cleaning file.

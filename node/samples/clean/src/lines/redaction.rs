@@ -7,10 +7,10 @@ use super::selection::Selection;
 
 const REDACTED: &str = "[redacted]";
 const MAX_REPLACEMENT_BYTES: usize = 256;
-/// The limit on the number of matches in a value times the value's length. The search for each match may read the whole
-/// rest of the value.
+/// The limit on the product of a value's length and its number of matches. It bounds the work, because the search for
+/// each match may read the whole rest of the value.
 const MAX_SEARCHED_BYTES: usize = 256 << 20;
-/// A string in quotes. A line that was truncated may end within it.
+/// Matches a string in quotes. The closing quote is optional, because a truncated line may end within the string.
 const STRING: &str = r#""(?:[^"\\]|\\.)*"?"#;
 
 #[derive(Debug)]
@@ -109,7 +109,8 @@ impl Redaction {
     }
 }
 
-/// Returns the offset of the first match beyond the number that [`MAX_SEARCHED_BYTES`] allows for this text.
+/// [`MAX_SEARCHED_BYTES`] allows only a certain number of matches in `text`. Returns the offset of the first match
+/// beyond that number, if there is one.
 fn start_of_surplus(regex: &Search, text: &str) -> Option<usize> {
     let max_matches = MAX_SEARCHED_BYTES / text.len().max(1);
     let surplus = (max_matches < text.len()).then(|| regex.automaton().find_iter(text).nth(max_matches));
@@ -155,7 +156,8 @@ fn patterns_of(names: &[String]) -> [(String, String, bool); 5] {
     // A name may follow a JSON escape sequence, such as the one for `&` or for a newline.
     let name = format!(r"(?:(?i:(?:\b|_|\\[nrt]|\\u[0-9a-f]{{4}})(?:{any_case}))|[a-z0-9](?:{capitalized}))");
     let flat = format!(r#"(?:{STRING}|[^"\]}}])*"#);
-    // As in logfmt and URLs, in settings, in Ruby's hashes, and in headers and Python's dictionaries.
+    // Matches a name and its separator, as they appear in logfmt, URLs, settings, Ruby's hashes, headers and Python's
+    // dictionaries.
     let assigned = format!(r"({name}(?:'? *=> *| += *|=|'?: *))");
     // An `&` ends a word only if a further parameter follows.
     let word = r#"(?i:(?:Bearer|Basic|Token|Negotiate) )?(?:[^\s&"\\]|\\[^"])+(?:&(?:[^\s&="\\]|\\[^"])*)*([\s&"\\]|$)"#;
@@ -178,7 +180,8 @@ fn patterns_of(names: &[String]) -> [(String, String, bool); 5] {
             format!(r#"${{1}}\"{REDACTED}\""#),
             true,
         ),
-        // This doesn't apply to JSON, where the quote would close the string that contains the name.
+        // This pattern doesn't apply to JSON, where the quote after the separator would be the end of the string that
+        // contains the name.
         (format!("{assigned}{STRING}"), format!("${{1}}{REDACTED}"), false),
         (
             format!(

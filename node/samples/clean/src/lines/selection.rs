@@ -1,4 +1,4 @@
-//! Tests single lines by a log query.
+//! Tests single lines against a log query.
 
 use quorate_line::{Line, LineBatch, LineFilter, matches};
 use quorate_logql::{LineQuery, Pipeline, QueryError, parse_lines};

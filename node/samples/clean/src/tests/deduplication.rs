@@ -14,8 +14,9 @@ const B: &str = "m{cluster='eu',__replica__='b'}";
 const INTERVAL_MS: i64 = 5_000;
 const END_MS: i64 = 300_000;
 
-/// Checks CLN-1. Each server has a queue for each counter, with a lag of its own. `a` is cut off, and later sends all
-/// that it has kept; then `b` dies. A counter's value is the true time, and clocks differ.
+/// Checks CLN-1. Each server has one queue per counter, and each queue has its own lag. Server `a` is cut off, and
+/// later sends all samples that it has buffered. Then server `b` dies. The servers' clocks differ, but the value of a
+/// counter is the true time of its scrape.
 #[tokio::test(start_paused = true)]
 async fn a_takeover_leaves_no_gap_and_no_reset() {
     for seed in 0..30 {

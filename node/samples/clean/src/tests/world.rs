@@ -1,4 +1,5 @@
-//! A cluster in memory. As in a real one, the first value at a time stays, and nodes may not know the newest documents.
+//! A cluster in memory. As in a real cluster, a later write doesn't replace the value at a timestamp, and nodes may
+//! have stale documents.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

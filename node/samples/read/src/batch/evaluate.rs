@@ -18,8 +18,8 @@ use crate::reader::Reader;
 use crate::session::Level;
 use crate::tier::Tier;
 
-/// The most series that a selector of a batched part may match in one shard. The index finds a larger part before any
-/// sample is read, so that part isn't evaluated twice.
+/// The maximum number of series that a selector of a batched part may match in one shard. A larger part is detected in
+/// the index before any sample is read, so its evaluation isn't wasted.
 pub(super) const MAX_SERIES: u64 = 1_000;
 
 /// Which replica a batch reads, and within which limits.
@@ -43,7 +43,8 @@ pub(crate) async fn evaluate(
     read: BatchRead,
     parts: impl Iterator<Item = Option<BatchPart>> + Send + 'static,
 ) -> Result<Vec<BatchedResult>, ApiError> {
-    // The replica stops halfway, so that the results that it has by then reach the caller in time.
+    // The replica stops after half of the caller's timeout, so that the results that it has by then reach the caller in
+    // time.
     let deadline = Instant::now() + read.timeout / 2;
     let tier = reader.tier_here(read.shard, Some(read.oldest_ms));
     if tier == Tier::Archive {
@@ -93,7 +94,8 @@ pub(super) fn evaluate_each(
             response: Some(response),
         };
         let bytes = memory_bytes(&result);
-        // A later part might still fit, but each one that doesn't would be evaluated twice.
+        // Stop at the first result that doesn't fit. A later result might still fit, but every part whose result
+        // doesn't fit is evaluated twice: here, and again when its rule asks for it.
         if memory.bytes() + bytes > max_bytes.min(MAX_BYTES) || memory.add(bytes).is_err() {
             break;
         }
@@ -102,8 +104,8 @@ pub(super) fn evaluate_each(
     results
 }
 
-/// Returns `None` if the part fails or needs more than one message. The rule gets such an error when it asks for the
-/// part separately.
+/// Evaluates one part. Returns `None` if the part fails or its result needs more than one message. The rule then asks
+/// for the part separately, and gets any error that way.
 fn evaluate_one(
     source: &dyn Source,
     part: &BatchPart,

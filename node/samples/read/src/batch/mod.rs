@@ -33,7 +33,7 @@ const HISTOGRAM_BYTES: usize = 64;
 pub(crate) struct BatchPart {
     pub(crate) query: Arc<ParsedQuery>,
     pub(crate) spec: PartSpec,
-    /// The oldest version of parts that can evaluate this one.
+    /// The oldest version of the protocol for parts that supports this part.
     pub(crate) version: u32,
 }
 

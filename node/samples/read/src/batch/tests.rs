@@ -188,7 +188,7 @@ fn a_part_that_needs_several_messages_is_left_out() {
         part.spec.steps = steps;
         part
     };
-    // A message is full at 65,536 numbers.
+    // A message is full at 65,536 numbers, which the result exceeds with 66 steps but not with 65.
     let parts = [over_steps(66), over_steps(65)];
     assert_eq!(indexes(&Replica::new().evaluate(&parts, MAX_BYTES)), [1]);
 }

@@ -1,9 +1,10 @@
 //! The query cache: stores results of range queries and reuses the steps that are still valid.
 //!
-//! Dashboards ask the same query every few seconds, for a range that has moved a little. A cached step is valid if the
-//! samples that it was computed from have not changed. The replicas that the query reads anyway are asked for that,
-//! once they satisfy its read level. So responses are as fresh with the cache as without it, and the same to the last
-//! bit. Only the other steps are evaluated. A query for which this can't be decided is evaluated as a whole.
+//! Dashboards repeat the same query every few seconds, for a range that has moved a little. A cached step is valid if
+//! the samples that it was computed from have not changed. The cache asks for the changes at the replicas that the
+//! query would read anyway, after they satisfy its read level. So a response is as fresh with the cache as without it,
+//! and is identical bit for bit. Only the steps that are not cached or no longer valid are evaluated. If the valid
+//! steps can't be determined, the query is evaluated as a whole.
 
 mod store;
 #[cfg(test)]
@@ -158,8 +159,8 @@ impl QueryCache {
     }
 }
 
-/// Returns the series of a result that can be assembled from separately evaluated ranges of steps. That excludes
-/// results with warnings or infos, and those that read histograms. See also [`reach`].
+/// Returns the series of a result, if the result can be assembled from separately evaluated ranges of steps. Returns
+/// `None` for a result with warnings or infos, or if the query read histograms. See also [`reach`].
 fn plain(evaluated: &Evaluated) -> Option<&[MatrixSeries]> {
     let is_plain =
         evaluated.warnings.is_empty() && evaluated.infos.is_empty() && !evaluated.stats.read_histograms;
@@ -180,7 +181,7 @@ fn unchanged(cached: &CachedResult, steps: Steps, reach: Reach, source: &dyn Cha
     let mut changed = Vec::new();
     let all = source.changed_since(&cached.shards, window_ms)?;
     for ((_, entry), since) in cached.shards.iter().zip(all) {
-        // A replica that is behind the cached index can't tell what has changed.
+        // A replica that is behind the cached index can't tell what has changed, so no cached step is used.
         if since.applied < *entry {
             return None;
         }
@@ -212,9 +213,10 @@ fn longest_run(steps: Steps, reach: Reach, cut_ms: i64, changed: &[(i64, i64)]) 
     longest
 }
 
-/// Evaluates the steps before and after the valid cached steps `holds`, and joins the results. Returns `None` if the
-/// query has to be evaluated as a whole. That is the case if it has annotations, which apply to all steps together, or
-/// an error, which should be that of the whole query.
+/// Evaluates the steps before and after `holds`, which are the valid cached steps, and joins the results.
+///
+/// Returns `None` if the query has to be evaluated as a whole, which is the case if it has annotations or fails.
+/// Annotations apply to all steps together, and the client should get the error that the whole query would give.
 fn complete(
     cached: &CachedResult,
     holds: Steps,

@@ -64,7 +64,7 @@ impl Steps {
 
     /// Returns the index of the first step at or after `time_ms`.
     fn number_at(self, time_ms: i64) -> u32 {
-        // There are 11,000 steps at most.
+        // The cast can't overflow, because a query has at most 11,000 steps.
         ((time_ms - self.first_ms + self.step_ms - 1) / self.step_ms) as u32
     }
 }
@@ -133,8 +133,8 @@ impl CachedResult {
         }
     }
 
-    /// Returns the cached result at `steps`. Series that reach the last of these steps get spare capacity for `room`
-    /// more points, but for no more than they already have.
+    /// Returns the cached result at `steps`. A series that reaches the last of these steps gets spare capacity for
+    /// `room` more points, or for as many points as it already has if that is fewer.
     pub(super) fn at(&self, steps: Steps, room: usize) -> Vec<MatrixSeries> {
         let first = self.steps.number_at(steps.first_ms);
         let last = self.steps.number_at(steps.last_ms);
@@ -156,7 +156,7 @@ impl CachedResult {
                 At::From(begin) => begin + range.end as u32 > last,
                 At::Each(at) => at[range.end - 1] == last,
             };
-            // Series that have ended mostly get no more samples.
+            // A series that has ended gets no spare capacity, because it is unlikely to get more samples.
             let room = if reaches_last { room.min(range.len()) } else { 0 };
             let mut timestamps_ms = Vec::with_capacity(range.len() + room);
             match &column.at {

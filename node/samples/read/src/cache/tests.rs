@@ -1,5 +1,5 @@
-//! Checks that responses are the same with and without the cache, to the bit, whatever is written, deleted or expires
-//! in between.
+//! Checks that responses are bit-for-bit the same with and without the cache, while samples are written, are deleted
+//! and expire between the queries.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,9 @@
-//! Restricts an expression to some of its series, so that their history can be read without that of the others.
+//! Restricts an expression to some of its series, so that their history can be read without reading the history of the
+//! other series.
 //!
 //! The data that is read for one series depends only on that series' labels, and a batch reads at least the data of
-//! each of its series. So if an expression succeeds for a batch, it would succeed for each series alone, and gaps don't
-//! depend on how series are batched.
+//! each of its series. So if an expression succeeds for a batch, it would also succeed for each series alone. Gaps in a
+//! history therefore don't depend on how series are batched.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,8 +42,8 @@ impl<'a> Splitter<'a> {
             .collect()
     }
 
-    /// Divides the series with these `numbers` into groups whose members can only be evaluated together. Groups that
-    /// are distinguished by the same label names are adjacent.
+    /// Divides the series with these `numbers` into groups. The series of a group can only be evaluated together. In
+    /// the result, groups that are distinguished by the same label names are adjacent.
     pub(super) fn groups(&self, series: &[Labels], numbers: impl Iterator<Item = usize>) -> Vec<Vec<usize>> {
         let mut groups = BTreeMap::<_, Vec<usize>>::new();
         for number in numbers {
@@ -53,8 +54,8 @@ impl<'a> Splitter<'a> {
         groups.into_values().collect()
     }
 
-    /// Returns a narrower expression that gives `series` the same values. It returns few other series if all of
-    /// `series` are distinguished by the same label names.
+    /// Returns a narrower expression that yields the same values for `series`. If all of `series` are distinguished by
+    /// the same label names, that expression yields few other series.
     pub(super) fn restricted(&self, series: &[&Labels]) -> Expr {
         let names = series.iter().map(|labels| self.names_of(labels));
         let shared = names.reduce(|mut shared, names| {
@@ -92,7 +93,8 @@ fn literal(text: &str) -> String {
         .collect()
 }
 
-/// Whether each series of the expression depends only on stored series that have the same value of this label.
+/// Whether each output series of the expression depends only on the stored series that share its value of the label
+/// `name`.
 fn separates(expr: &Expr, name: &str) -> bool {
     let is_in = |names: &[String]| names.iter().any(|other| other == name);
     let writes = |label: Option<&Expr>| matches!(label.map(Expr::without_parens), Some(Expr::String(label)) if label.value == name.as_bytes());

@@ -1,7 +1,8 @@
 //! Reads the values of some series at the points of their history, a day at a time.
 //!
-//! Points are the times that are multiples of `POINT_MS`. A series has a gap at a point if the expression fails there
-//! even when it is restricted to the series' group: the series that can only be evaluated together with it.
+//! Points are the times that are multiples of `POINT_MS`. A series' *group* consists of the series that can only be
+//! evaluated together with it. A series has a gap at a point if the expression fails at that point even when it is
+//! restricted to the series' group.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -21,7 +22,8 @@ use quorate_storage::Changed;
 
 use super::batch::Splitter;
 
-/// A failed evaluation counts as this many samples, so that batches shrink where many fail.
+/// The number of samples that a failed evaluation adds to the samples read, so that batches shrink if many evaluations
+/// fail.
 const FAILURE_SAMPLES: u64 = 20_000;
 
 /// The samples that histories are read from.
@@ -85,7 +87,7 @@ impl Histories {
         let mut first = points.start;
         let mut slice = DAY as i64;
         while first < points.end {
-            // Storage keeps the samples of a day together.
+            // End the read at the boundary of a day, because storage keeps the samples of a day together.
             let end = points.end.min(first - first.rem_euclid(slice) + slice);
             let read = match evaluate(stored, &wanted, &expr, first..end) {
                 Ok(Some(evaluated)) => {
@@ -105,8 +107,8 @@ impl Histories {
     }
 
     /// Bisects a failed evaluation, first by groups and then by points, until the failure is narrowed to one group at
-    /// one point. The values of the parts that succeed are added. This takes less than two evaluations for each group
-    /// and point, and about twenty for a single failure.
+    /// one point. The values of the halves that succeed are added. In the worst case, this takes fewer than two
+    /// evaluations per group and point. Isolating a single failure takes about twenty.
     fn add_around_failures(
         &mut self,
         stored: &dyn Stored,
@@ -129,8 +131,8 @@ impl Histories {
                 let numbers: BTreeSet<usize> = groups.iter().flatten().copied().collect();
                 let series = Vec::from_iter(numbers.iter().map(|number| &wanted.series[*number]));
                 match evaluate(stored, wanted, &splitter.restricted(&series), points.clone())? {
-                    // Only the selected series are added, because the restricted expression may lack inputs of the
-                    // others.
+                    // Only the selected series are added. The result may have other series, but the restricted
+                    // expression may not have read all of their inputs.
                     Some(evaluated) => self.add(wanted, evaluated, |number| numbers.contains(number)),
                     None => failed.push((groups, points)),
                 }
@@ -165,7 +167,7 @@ impl Histories {
         &self.values[series][(points.start - self.first) as usize..(points.end - self.first) as usize]
     }
 
-    /// A hash of the values of some series for each hour of the points.
+    /// Returns one hash for each hour of `points`, over the values that `series` have in that hour.
     pub(super) fn digests(&self, series: impl Iterator<Item = usize>, points: Range<i64>) -> Vec<u64> {
         let mut digests = vec![0u64; (points.end - points.start) as usize / HOUR];
         for series in series {

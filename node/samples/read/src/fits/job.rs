@@ -1,4 +1,4 @@
-//! The work on one request for fits: it checks those that are cached, and computes the others in batches.
+//! Serves one request for fits: validates the cached fits, and computes the missing fits in batches.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -23,17 +23,18 @@ use super::{FitCache, PERIOD_POINTS, Requester, is_timeout, refusal};
 const BATCH_SAMPLES: u64 = 3_000_000;
 /// The maximum number of values in the histories of one batch, unless its series can't be split: 8 MiB.
 const BATCH_VALUES: usize = 1 << 20;
-/// A query that spans more periods than this keeps its fits only if they take a small part of the cache. Keeping them
-/// helps, because the query cache can't keep steps whose history reaches the end of the retention.
+/// If a query spans more periods than this, its fits are cached only if they take a small part of the cache. Caching
+/// them is still useful, because the query cache can't keep steps whose history reaches the end of the retention.
 const MAX_QUERY_PERIODS: usize = 2;
 const MAX_QUERY_PARTS: u64 = 8;
-/// How long after the end of the next period's history a rule begins to fit that period. The delay lets late samples
+/// A rule begins to fit the next period this long after that period's history has ended. The delay lets late samples
 /// arrive.
 const AHEAD_FROM_MS: i64 = 3 * 60_000;
 /// The time over which a rule spreads the fits for the next period. They are done some minutes before they are needed.
 const AHEAD_OVER_MS: i64 = 37 * 60_000;
-/// If the retention cuts into a history, the history's length is rounded down to a multiple of this many points. With a
-/// retention of whole days, a fit then has the same history when it is made ahead of time as during all of its period.
+/// If the retention cuts into a history, the history's length is rounded down to a multiple of this number of points.
+/// If the retention is a whole number of days, a fit that is made ahead of time then has the same history as a fit that
+/// is made at any time during its period.
 const SHORTENING: i64 = DAY as i64 / 2;
 
 /// The fits of a request for one period.
@@ -126,7 +127,8 @@ impl<'a> Job<'a> {
         let bytes = bytes_of(self.request.series);
         let has_room = self.cache.change(|store| {
             store.unpin(&self.key(ends[0] - PERIOD_POINTS));
-            // The retention may have shortened these histories since they were pinned.
+            // The retention may have shortened these histories since they were pinned, so unpin the keys with the
+            // longer history.
             for key in &keys {
                 store.unpin(&Key {
                     first: key.first - SHORTENING,
@@ -169,8 +171,8 @@ impl<'a> Job<'a> {
         )
     }
 
-    /// Loads the cached fits for a period that are still valid. Fits that can't be checked before `until` are kept, but
-    /// not used.
+    /// Loads a period's cached fits that are still valid. Fits that can't be checked before `until` stay cached, but
+    /// are not used.
     pub(super) fn load(&self, end: i64, until: Instant) -> Result<Period, EvalError> {
         let mut period = Period {
             key: self.key(end),
@@ -247,8 +249,8 @@ impl<'a> Job<'a> {
         Ok(changed_hours)
     }
 
-    /// Reads the hours of a block that may have changed (`doubted`) again, until the time is up, and clears the flag of
-    /// each unchanged one. Returns whether the values of one of them have changed.
+    /// Reads the hours of a block that may have changed (`doubted`) again, and compares them with their digests. Clears
+    /// the flag of each unchanged hour, and stops at `until`. Returns whether the values of any hour have changed.
     fn differs(
         &self,
         block: &Block,
@@ -312,13 +314,14 @@ impl<'a> Job<'a> {
         self.fit(&mut [self.load(end, until)?], share, until)
     }
 
-    /// Fits missing series in batches, until this share of all series is known or the time is up.
+    /// Fits missing series in batches, until the fraction `share` of all series is fitted or `until` has passed.
     pub(super) fn fit(&self, periods: &mut [Period], share: f64, until: Instant) -> Result<(), EvalError> {
         let series = self.request.series;
         let is_missing = |number: &usize| periods.iter().any(|period| period.fits[*number].is_none());
         let missing: Vec<usize> = (0..series.len()).filter(is_missing).collect();
         let mut due = share * series.len() as f64 - (series.len() - missing.len()) as f64;
-        // If a block is still doubted, there was no time to check it, so there is no time to fit either.
+        // If a block still has doubted hours, the time ran out while it was being checked, so there is no time to fit
+        // either.
         let mut blocks = periods.iter().flat_map(|period| &period.blocks);
         if due <= 0.0 || blocks.any(|(_, doubted)| doubted.contains(&true)) {
             return Ok(());
@@ -328,8 +331,9 @@ impl<'a> Job<'a> {
             .groups(series, missing.into_iter())
             .into_iter()
             .peekable();
-        // A group is fitted once this fraction of it is due. The fraction differs between rules, so that many rules
-        // with a single group each don't all fit at the same time.
+        // A group is fitted as soon as the number of fits that are due reaches the fraction `turn` of the group's size.
+        // The fraction differs between rules, so that many rules with a single group each don't all fit at the same
+        // time.
         let turn =
             BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.text) as f64 / u64::MAX as f64;
         let points = (periods[periods.len() - 1].key.end - periods[0].key.end) as usize + HISTORY;

@@ -2,11 +2,11 @@
 //!
 //! A fit applies for a period of two hours. It is used only after the replicas have confirmed that its history is
 //! unchanged, so the cache never changes a result. Replicas know at which times samples changed, but not in which
-//! series. So those hours are read again and compared by a hash, and only fits whose input differs are dropped. What
-//! one evaluation can't compare in time is left for the next.
+//! series. So the hours with changes are read again and compared by a hash, and only fits whose input differs are
+//! dropped. The hours that one evaluation can't compare in time are left for the next evaluation.
 //!
-//! A history ends well before its period begins. A rule uses that time to fit the next period, a few series at each
-//! evaluation. So does a repeated query, such as that of a dashboard.
+//! A history ends well before its period begins. A rule uses the time in between to fit the next period, a few series
+//! at each evaluation. A repeated query, such as a dashboard's, does the same.
 
 mod batch;
 mod history;
@@ -43,8 +43,8 @@ const PERIOD_POINTS: i64 = PERIOD as i64;
 pub(super) struct Requester<'a> {
     pub(super) tenant: &'a Arc<str>,
     pub(super) ring_epoch: u64,
-    /// Whether the requester is a rule. A rule is evaluated again and again, so it is refused if its fits can't be
-    /// kept.
+    /// Whether the requester is a rule. A rule is evaluated repeatedly, so its request is refused if the cache has no
+    /// room for its fits.
     pub(super) is_rule: bool,
     pub(super) deadline: Instant,
 }
@@ -161,8 +161,8 @@ fn refusal(error: ApiError) -> EvalError {
     EvalError::Source(SourceError::new(error))
 }
 
-/// Whether the query of a rule ran out of time but fitted more series, so that another attempt would continue from
-/// there.
+/// Whether `error` means that a rule's query ran out of time but made progress in fitting, so that another attempt
+/// would continue where this one stopped.
 pub(super) fn may_continue(error: &ApiError) -> bool {
     error.code == ErrorCode::QueryLimit && error.retry_after_ms == Some(AT_ONCE_MS)
 }

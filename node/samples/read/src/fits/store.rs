@@ -1,9 +1,9 @@
 //! The storage of fits, within a limit of bytes that tenants share fairly.
 //!
-//! A tenant may use room that others leave free. When the room is needed, only tenants that have more than an equal
-//! share lose fits. The fits of a rule are *pinned*: they are evicted only for the rules of a tenant that is within its
-//! share. Pinned fits that are idle, such as those of a deleted rule, are evicted for other rules before any fit that a
-//! rule still uses.
+//! A tenant may use room that other tenants leave free. When the room is needed, only tenants that have more than an
+//! equal share lose fits. The fits of a rule are *pinned*: they are evicted only to make room for the rules of a tenant
+//! that is within its share. To make room for a rule, idle pinned fits, such as the fits of a deleted rule, are evicted
+//! before any fit that a rule still uses.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -57,10 +57,10 @@ pub(super) type Doubted = [bool; HISTORY / HOUR];
 /// The fits of one expression for one period.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entry {
-    /// For each shard, the log index up to which all changes are reflected in the fits or in the doubted hours.
+    /// For each shard, the log index up to which all changes are reflected in the fits, or are marked as `Doubted`.
     pub(super) applied: Vec<(u32, u64)>,
     pub(super) blocks: Vec<(Arc<Block>, Doubted)>,
-    /// The last step of the request that began these fits, Unix milliseconds.
+    /// The time of the last step of the request that first asked for these fits, in Unix milliseconds.
     pub(super) first_asked_ms: i64,
 }
 
@@ -107,7 +107,7 @@ impl Store {
             .map(|allocation| allocation.entry.clone())
     }
 
-    /// Allows the fits of a period that a rule no longer needs to be evicted.
+    /// Unpins the fits of a period that a rule no longer needs, so that they can be evicted.
     pub(super) fn unpin(&mut self, key: &Key) {
         if let Some(allocation) = self.allocations.get_mut(key) {
             allocation.is_pinned = false;

@@ -1,5 +1,5 @@
-//! Checks over real shards that fitting with the cache and in batches gives the same results as the engine alone, to
-//! the bit.
+//! Checks over real shards that fitting with the cache and in batches gives bit-for-bit the same results as the engine
+//! alone.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -128,7 +128,7 @@ struct Seen<'a> {
     world: &'a World,
     cache: Option<&'a FitCache>,
     is_rule: bool,
-    /// How many evaluations of histories succeed before the time is up.
+    /// The number of evaluations of histories that succeed before a timeout is simulated.
     in_time: AtomicU64,
     /// The maximum number of steps in one evaluation of a history.
     max_steps: u64,
@@ -192,7 +192,7 @@ impl Stored for Seen<'_> {
             .try_update(Relaxed, Relaxed, |left| left.checked_sub(1));
         in_time.map_err(|_| EvalError::Aborted(Abort::Timeout))?;
         let max_steps = self.max_steps;
-        // Peers get the expression as text.
+        // The expression goes through its text form, because that is how peers get it.
         eval_range(
             &parse(&expr.to_string()).unwrap(),
             self,

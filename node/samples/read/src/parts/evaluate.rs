@@ -46,7 +46,7 @@ impl Source for ReplicaSource {
         let (mut series, read) =
             local::select(&self.replica, &self.freshness, self.level, self.node, selection)
                 .map_err(SourceError::new)?;
-        // A join selects several times.
+        // A join selects several times, so the reports of all reads are merged.
         self.read.lock().get_or_insert(read).include(read);
         if request.hints.needs.labels.is_none() {
             series.sort_by(|a, b| a.labels.cmp(&b.labels));
@@ -72,11 +72,11 @@ pub(crate) fn evaluate(
         return Ok(None);
     };
     let read = *source.read.lock();
-    // A part whose time range is empty selects nothing.
+    // There is no report if the part's time range is empty, because such a part selects nothing.
     Ok(read.map(|read| (end, read)))
 }
 
-/// Evaluates a part over a replica of this node. `None` if its series have to be read.
+/// Evaluates a part over a replica of this node. Returns `None` if the series have to be read instead.
 pub(crate) async fn here(
     session: &Session,
     source: ReplicaSource,

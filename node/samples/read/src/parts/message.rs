@@ -21,7 +21,7 @@ const NUMBERS_PER_HISTOGRAM: usize = 10;
 /// A message is closed once it holds this many series.
 const SERIES_PER_MESSAGE: usize = 4 * 1024;
 
-/// The fields of a request that say which part is wanted.
+/// Returns a request in which the fields that identify the part are filled in.
 pub(crate) fn request(query: &ParsedQuery, spec: &PartSpec, version: u32) -> EvaluatePartRequest {
     let (query_start_ms, query_end_ms, query_step_ms) = spec.query_times;
     EvaluatePartRequest {
@@ -252,7 +252,8 @@ mod tests {
         let message = writer.end(known.clone());
         assert!(message.last);
         let back = unpack(&mut Unpacker::default(), &message.series[0]).unwrap();
-        // Stale histograms aren't equal to themselves: their sums are NaN.
+        // The histograms are compared in packed form, because a stale histogram has the sum NaN, and so isn't equal to
+        // itself.
         let bits = |series: &PartSeries| {
             let histograms = series.histograms.iter().map(|(at, h)| (*at, pack_histogram(h)));
             histograms.collect::<Vec<_>>()

@@ -1,8 +1,8 @@
 //! Parts of queries, evaluated at the replicas that hold the series: `client` sends a part to a replica, `evaluate`
-//! runs it over one, `message` encodes both ways, and `receiver` unpacks a response.
+//! runs the part over a replica, `message` encodes requests and responses, and `receiver` unpacks a response.
 //!
 //! Results are sent instead of the samples that they are computed from. A replica must satisfy the same read level as
-//! for a read of its samples. If it fails, another one is asked.
+//! for a read of its samples. If a replica fails, another replica is asked.
 
 mod client;
 mod evaluate;
@@ -26,15 +26,17 @@ pub(super) use receiver::unpack_fetched;
 /// The version of the protocol for parts. It covers the numbering of expressions, the states of aggregations, which
 /// labels remain, and how functions use start timestamps. A node with another version sends samples instead.
 pub(super) const VERSION: u32 = 3;
-/// The version of a query that calls Quorate's own functions, which a node that knows only [`VERSION`] can't parse.
+/// The protocol version for a query that calls Quorate's own functions. A node that knows only [`VERSION`] can't parse
+/// such a query.
 pub(super) const VERSION_WITH_EXTENSIONS: u32 = 4;
-/// The version of a part with a join or with `absent_over_time`. Releases up to 0.7.0 know neither.
+/// The protocol version for a part with a join or with `absent_over_time`. Releases up to 0.7.0 can't evaluate such a
+/// part.
 pub(super) const VERSION_WITH_JOINS_AND_ABSENCE: u32 = 5;
 
 /// The memory that one number of a response takes, together with its step.
 const BYTES_PER_NUMBER: u64 = 12;
 
-/// Returns the oldest version of parts that can evaluate the part of `query` that `request` asks for.
+/// Returns the oldest protocol version that supports the requested part of `query`.
 pub(super) fn version(query: &ParsedQuery, request: &PartRequest<'_>) -> u32 {
     if request.has_join || request.is_absence {
         VERSION_WITH_JOINS_AND_ABSENCE
@@ -45,12 +47,12 @@ pub(super) fn version(query: &ParsedQuery, request: &PartRequest<'_>) -> u32 {
     }
 }
 
-/// A part that is asked of several shards.
+/// A part that several shards are asked to evaluate.
 #[derive(Debug)]
 pub(super) struct PushDown {
     query: std::sync::Arc<ParsedQuery>,
     spec: PartSpec,
-    /// The oldest version of parts that can evaluate this one.
+    /// The oldest protocol version that supports this part.
     version: u32,
     /// How many more numbers may be received, from all shards together.
     room: AtomicU64,
@@ -75,12 +77,12 @@ impl PushDown {
         }
     }
 
-    /// Takes the result of this part over `shard` out of `fetched`, if a batch has brought it.
+    /// Takes the result of this part over `shard` out of `fetched`, if a batch has fetched that result.
     pub(super) fn take_from(&self, fetched: &Fetched, shard: u32) -> Option<FetchedPart> {
         fetched.take(shard, &self.query, &self.spec)
     }
 
-    /// Room for the response of one replica.
+    /// Returns an empty reservation for the response of one replica.
     fn room(&self) -> Room<'_> {
         Room { part: self, taken: 0 }
     }

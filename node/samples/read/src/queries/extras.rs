@@ -108,7 +108,8 @@ async fn read(
     run_blocking(permit, deadline, move |abort| {
         let mut all = ShardExtras::default();
         let read = |shard| reader.read_extras(&session, shard, &query);
-        // All results are kept, so reading them together takes no more memory.
+        // All results are kept anyway, so reading many shards concurrently takes no extra memory, and their size is
+        // given as 0.
         for found in read_shards(
             (&runtime, 1),
             (reader.memory(), &session),

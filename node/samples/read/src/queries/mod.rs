@@ -1,5 +1,5 @@
-//! Serves PromQL and metadata requests: parse, open a session at the promised level, evaluate on a
-//! thread of its own, report.
+//! Serves PromQL and metadata requests. Each request is parsed, gets a session at its read level, and is evaluated on a
+//! thread of its own. The response reports what was read.
 
 mod extras;
 mod raw;
@@ -57,7 +57,7 @@ pub struct QueryLimits {
     pub max_threads: u32,
     /// How far back an instant selector looks, in ms.
     pub lookback_ms: i64,
-    /// Which experimental parts of PromQL are on.
+    /// The experimental features of PromQL that are enabled.
     pub features: Features,
     /// The size of the query cache in bytes; 0 disables it.
     pub cache_bytes: u64,
@@ -88,7 +88,7 @@ impl QueryLimits {
 pub struct Queries {
     reader: Arc<Reader>,
     limits: QueryLimits,
-    /// Whether the reads are the node's own, which have their own queue and no limits of a tenant.
+    /// Whether the reads are the node's own. Such reads have a separate queue, and tenants' limits don't apply to them.
     is_internal: bool,
     activity: Activity,
     /// `None` if reads don't count as uses of a metric.
@@ -177,7 +177,7 @@ impl Queries {
         Ok(TenantLimits::of(&*self.reader.view()?, tenant))
     }
 
-    /// Waits for a permit among the concurrent queries of a tier. A tenant's limit holds for each tier by itself.
+    /// Waits for a permit among the concurrent queries of a tier. A tenant's limit applies to each tier separately.
     async fn permit(&self, tenant: &str, tier: Tier, deadline: Instant) -> Result<QueryPermit, ApiError> {
         let _waiting = self.activity.wait();
         let queues = self.reader.queues();
@@ -268,7 +268,8 @@ impl Queries {
             step_ms,
             range_ms: end_ms.saturating_sub(start_ms),
         };
-        // The usual lookback doesn't count, so that a range of exactly the limit is allowed.
+        // The default lookback doesn't count towards the range, so that a query whose range equals the limit is
+        // allowed.
         let extra_lookback_ms = lookback_ms.map_or(0, |ms| ms.saturating_sub(self.limits.lookback_ms).max(0));
         let range_ms = || longest_range_ms(&query.expr, steps, extra_lookback_ms);
         self.tenant_limits(&caller.tenant)?.check_range(range_ms)?;
@@ -358,7 +359,7 @@ impl Queries {
             sets.push(vec![every_series()?]);
         }
         let deadline = self.deadline(&caller);
-        // The index of labels is never archived.
+        // A listing is always in the local tier, because the index of labels is never archived.
         let mut permit = self.permit(&caller.tenant, Tier::Local, deadline).await?;
         let selectors: Vec<&[Matcher]> = sets.iter().map(Vec::as_slice).collect();
         let session = self.session(&caller, params.read, &selectors, deadline).await;

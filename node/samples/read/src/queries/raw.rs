@@ -27,7 +27,7 @@ use crate::columns::samples_bytes;
 use crate::memory::Purpose;
 use crate::source::ClusterSource;
 
-/// Parts of a stream that are buffered for a slow client.
+/// The maximum number of parts of a stream that are buffered for a slow client.
 const PARTS_AHEAD: usize = 4;
 
 /// Reads the series that any set of matchers selects, within the limits of a query.
@@ -81,10 +81,11 @@ pub(super) fn stream(
     let (out, parts) = mpsc::channel(PARTS_AHEAD);
     tokio::spawn(async move {
         tokio::select! {
-            // The receiver is gone. Dropping the other future ends its thread.
+            // The client has disconnected. Leaving the `select!` drops the future of `read_parts`, which stops the
+            // thread that reads.
             () = out.closed() => {}
             last = read_parts(&queries, caller, params, out.clone()) => {
-                // The receiver may be gone.
+                // An error is ignored, because it only means that the client has disconnected.
                 let _ = out.send(last).await;
             }
         }
@@ -115,7 +116,8 @@ async fn begin(
     caller: &Caller,
     params: &RawParams,
 ) -> Result<(QueryPermit, Instant, ClusterSource), ApiError> {
-    // A read without an end asks for everything until now.
+    // For the limit on the range, the end is capped at the current time, because a read without an end asks for
+    // everything until now.
     let range_ms = || {
         params
             .end_ms

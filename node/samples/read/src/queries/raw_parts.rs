@@ -19,8 +19,8 @@ pub(super) struct PartSender {
 }
 
 impl PartSender {
-    /// Creates a sender. A client that still keeps a part waiting at `deadline` is cut off, so that a query can't hold
-    /// its permit for ever. `runtime` runs what has to be awaited.
+    /// Creates a sender. If a part is still waiting for the client at `deadline`, the stream is cut off, so that a
+    /// query can't hold its permit for ever. The sender uses `runtime` to block on futures.
     pub(super) fn new(
         out: mpsc::Sender<Result<RawPart, ApiError>>,
         runtime: Handle,
@@ -82,7 +82,8 @@ mod tests {
         }
     }
 
-    /// Pushes series with these numbers of samples from a thread that may block, to a receiver with room for one part.
+    /// Pushes series with the given numbers of samples from a blocking thread. The channel to the receiver has room for
+    /// one part.
     async fn push(
         parts: Option<mpsc::Receiver<Result<RawPart, ApiError>>>,
         out: mpsc::Sender<Result<RawPart, ApiError>>,

@@ -1,8 +1,8 @@
-//! Evaluates the queries of many rules with one read index of each shard, on one thread. Asking the leaders costs far
-//! more than a usual rule does.
+//! Evaluates the queries of many rules on one thread, with one read index per shard. The rules share the read indexes
+//! because asking the leaders costs far more than evaluating a typical rule.
 //!
-//! So does a call to another node. If some shards are remote, `plan` therefore finds the parts of many rules, and
-//! `fetch` gets their results with one call for each shard, before the rules are evaluated.
+//! A call to another node is just as costly. So if some shards are remote, `plan` finds the parts of many rules, and
+//! `fetch` gets their results with one call per shard, before the rules are evaluated.
 
 mod fetch;
 mod plan;
@@ -34,12 +34,13 @@ use super::session::Session;
 use super::source::ClusterSource;
 use super::tier::{Tier, oldest_read_ms};
 
-/// How long the leaders may take for their read indexes, elections included.
+/// The timeout for getting the read indexes from the leaders, including any elections.
 const READ_INDEX_WITHIN: Duration = Duration::from_secs(5);
-/// How long the rules of a group may continue to fit series after their time is up, for example after a failover. Two
-/// weeks of 100,000 series take about two minutes of a slow core.
+/// How long the rules of a group may continue to fit series after their timeout, for example after a failover. Fitting
+/// two weeks of 100,000 series takes about two minutes on a slow core.
 const FIT_WITHIN: Duration = Duration::from_secs(300);
-/// How long the planning of a batch may take. It reads no series, so only a subquery of very many steps gets near this.
+/// How long the planning of a batch may take. Planning reads no series, so only a subquery with very many steps comes
+/// close to this limit.
 const PLAN_WITHIN: Duration = Duration::from_millis(250);
 
 impl RuleQueries for Queries {
@@ -101,7 +102,7 @@ impl RuleQueries for Queries {
 struct Evaluation<'a> {
     reader: Arc<Reader>,
     view: Arc<View>,
-    /// The session with the read indexes, from which each rule gets its own.
+    /// The session with the read indexes. Each rule gets its own session, which is derived from this one.
     session: Session,
     runtime: Handle,
     limits: QueryLimits,
@@ -124,7 +125,8 @@ impl Evaluation<'_> {
             let batch_took = started.elapsed();
             for (index, rule) in rules.iter().enumerate() {
                 let mut result = self.one(rule, batch.take(index))?;
-                // The ruler sizes its bundles by these durations, so they have to include the batch.
+                // The ruler uses these durations to decide how many rules to evaluate together, so each duration has to
+                // include the rule's share of the batch.
                 result.took += batch_took.mul_f64(plan.share_of(index));
                 results.push(result);
             }
@@ -210,7 +212,8 @@ fn evaluate(
     match evaluated {
         Ok(evaluated) => Ok(Ok(evaluated.value)),
         Err(error) if error.code == ErrorCode::Canceled => Err(error),
-        // A retry would hold up the other rules of its group for as long as the store is unavailable.
+        // This counts as a failure of the rule, and isn't retried. Retries would hold up the other rules of the group
+        // for as long as the store is unavailable.
         Err(error) if error.code == ErrorCode::ArchiveUnavailable => Ok(Err(error)),
         // A retryable error means that the cluster can't answer, so it is the outer error. But if the rule's time is
         // up, the rule has failed: it would time out again, and retries would hold up its group for ever.

@@ -1,7 +1,7 @@
 //! Finds the parts that rules will push down, by evaluating each rule over no series.
 //!
-//! The engine itself names the parts, so the plan follows whatever the engine decides. A part that depends on the data,
-//! and that the plan therefore lacks, is asked for separately.
+//! The engine itself asks for the parts, so the plan follows whatever the engine decides. The plan lacks any part that
+//! depends on the data. The rule asks for such a part separately.
 
 use std::sync::Arc;
 
@@ -17,14 +17,14 @@ use crate::batch::BatchPart;
 use crate::parts;
 use crate::tier::oldest_read_ms;
 
-/// The most rules of a batch.
+/// The maximum number of rules in a batch.
 pub(super) const MAX_RULES: usize = 64;
-/// The most parts of a batch. Together with [`MAX_QUERY_BYTES`], this limits a request to about 1 MiB.
+/// The maximum number of parts in a batch. Together with [`MAX_QUERY_BYTES`], this limits a request to about 1 MiB.
 const MAX_PARTS: usize = 256;
-/// The longest query of a batched rule. A request repeats the query for each of its parts.
+/// The maximum length of a batched rule's query. A request repeats the query for each of the query's parts.
 const MAX_QUERY_BYTES: usize = 4 << 10;
-/// How far a batched rule may look back, without the lookback of selectors. A rule that reads more gains little, and
-/// could use up the time of the batch and then be evaluated again.
+/// How far a batched rule may look back, not counting the lookback of selectors. A rule that reads a longer range gains
+/// little from batching. It could also use up the batch's time, and then have to be evaluated again.
 const MAX_RANGE_MS: i64 = 2 * 3_600_000;
 
 /// The parts of the rules of one batch.
@@ -34,7 +34,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Returns the fraction of the parts that belong to a rule.
+    /// Returns the fraction of the plan's parts that belong to `rule`.
     pub(super) fn share_of(&self, rule: usize) -> f64 {
         let own = self.parts.iter().filter(|part| part.rule == rule).count();
         own as f64 / self.parts.len().max(1) as f64
@@ -70,7 +70,7 @@ impl Planner<'_> {
             parts.extend(self.parts_of(index, rule));
             parts.truncate(MAX_PARTS);
         }
-        // A single part needs one call for each shard anyway.
+        // A batch of one part saves nothing, because that part needs one call per shard anyway.
         if parts.len() == 1 {
             return Plan::default();
         }
@@ -96,7 +96,8 @@ impl Planner<'_> {
         };
         match eval_instant(expr, &recorder, rule.time_ms, &self.options) {
             Ok(_) => recorder.parts.into_inner(),
-            // If the error is the rule's own, the rule reports it when it is evaluated.
+            // The rule stays out of the batch. If the cause of the error is in the rule, the error is reported when the
+            // rule is evaluated.
             Err(_) => Vec::new(),
         }
     }

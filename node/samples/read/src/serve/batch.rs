@@ -32,8 +32,8 @@ pub async fn serve_batch(
     Ok(EvaluateBatchResponse { results })
 }
 
-/// Returns the part that a request asks for, or `None` if this node doesn't understand it. The parts of a rule follow
-/// each other, so they share the parsed `last_query`.
+/// Returns the part that a request asks for, or `None` if this node doesn't understand it. The parts of a rule are
+/// adjacent in a batch, so `last_query` caches the query that was parsed last.
 fn parse(request: EvaluatePartRequest, last_query: &mut Option<Arc<ParsedQuery>>) -> Option<BatchPart> {
     let features = message::known_features(&request)?;
     let spec = message::spec(&request, features);

@@ -27,13 +27,13 @@ pub fn serve_extras(
             Ok(messages) => {
                 for message in messages {
                     if out.send(Ok(message)).await.is_err() {
-                        // The peer has disconnected.
+                        // The peer has disconnected, so the remaining messages aren't sent.
                         return;
                     }
                 }
             }
             Err(e) => {
-                // The peer may have disconnected.
+                // A failure to send is ignored, because it only means that the peer has disconnected.
                 let _ = out.send(Err(status(e.code, e.message))).await;
             }
         }

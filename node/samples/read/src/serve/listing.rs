@@ -26,7 +26,7 @@ pub fn serve_listing(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         if let Err(error) = serve(reader, request, &out).await {
-            // The peer may have disconnected.
+            // A failure to send is ignored, because it only means that the peer has disconnected.
             let _ = out.send(Err(status(error.code, error.message))).await;
         }
     })
@@ -83,7 +83,7 @@ async fn serve(
         .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
 }
 
-/// Splits a list into at least one message. The last message is not marked as the last.
+/// Splits a list into one or more messages. The caller still has to mark the last message as the end of the response.
 fn messages(listed: Listed) -> Vec<ListShardResponse> {
     let mut messages = Vec::new();
     let mut message = ListShardResponse::default();

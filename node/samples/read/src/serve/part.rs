@@ -24,7 +24,7 @@ pub fn serve_part(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         if let Err(e) = serve(reader, request, &out).await {
-            // The peer may have disconnected.
+            // A failure to send is ignored, because it only means that the peer has disconnected.
             let _ = out.send(Err(status(e.code, e.message))).await;
         }
     })
@@ -66,7 +66,7 @@ async fn serve(
         let mut writer = Writer::default();
         let mut send = |series| match writer.push(series) {
             None => Ok(()),
-            // The peer may have disconnected.
+            // Sending fails if the peer has disconnected, and that aborts the evaluation.
             Some(full) => out
                 .blocking_send(Ok(full))
                 .map_err(|_| EvalError::Aborted(Abort::Canceled)),

@@ -37,7 +37,7 @@ pub fn serve_shard(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         if let Err(e) = serve(reader, node, request, &out).await {
-            // The peer may have disconnected.
+            // A failure to send is ignored, because it only means that the peer has disconnected.
             let _ = out.send(Err(status(e.code, e.message))).await;
         }
     })
@@ -60,8 +60,8 @@ async fn serve(
         .fresh_replica(request.shard, level, request.min_applied, deadline)
         .await?;
     let tier = reader.tier_here(request.shard, request.samples.then_some(request.start_ms));
-    // A thread that waits for the store outlives a query that has given up, so the peer's permits don't limit the
-    // number of such threads.
+    // A read of the archive needs a permit on this node too. A thread that waits for the store keeps running after the
+    // peer's query has given up, so the peer's permits don't limit the number of such threads.
     let permit = match tier {
         Tier::Local => None,
         Tier::Archive => Some(reader.part_permit(&request.tenant, false, tier, deadline).await?),

@@ -22,14 +22,15 @@ use crate::rounds::SHARDS_AT_A_TIME;
 use crate::session::Session;
 use crate::tier::Tier;
 
-/// How long one call may take. No call begins later than this after the first, so a batch takes twice as long at most.
+/// The timeout of one call. Also, no call begins more than this long after the first call, so a batch takes at most
+/// twice this time.
 const CALL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The fetched results of a batch.
 pub(super) struct FetchedBatch {
     /// The results by the index of their rule.
     by_rule: BTreeMap<usize, Fetched>,
-    /// The results stay in the node's accounts until all rules of the batch are evaluated.
+    /// Accounts for the memory of the results until all rules of the batch are evaluated.
     memory: Received,
 }
 
@@ -78,7 +79,8 @@ struct ShardResponse {
 pub(super) struct Fetcher<'a> {
     reader: &'a Reader,
     session: &'a Session,
-    /// The nodes that have failed a call. They get no further one, so that a node that hangs delays the rules only once.
+    /// The nodes for which a call has failed. They get no further calls, so that a node that hangs delays the rules
+    /// only once.
     avoided: Mutex<BTreeSet<u64>>,
 }
 
@@ -97,7 +99,7 @@ impl<'a> Fetcher<'a> {
             .await
     }
 
-    /// Like `fetch`, with `call` in place of the replicas.
+    /// Like `fetch`, but gets the results from `call` instead of from the replicas.
     async fn fetch_by(
         &self,
         plan: &Plan,
@@ -135,8 +137,8 @@ impl<'a> Fetcher<'a> {
         fetched
     }
 
-    /// Asks one replica. No failure is reported to the router, because a healthy node can exceed so short a timeout.
-    /// The rules find the nodes that have really failed when they ask separately.
+    /// Asks one replica. No failure is reported to the router, because even a healthy node can exceed the short timeout
+    /// of a batch. Nodes that have really failed are detected later, when the rules ask for their parts separately.
     async fn ask_a_replica(
         &self,
         batch: &ShardBatch,
@@ -185,7 +187,8 @@ impl<'a> Fetcher<'a> {
             let session = self.session.for_rule(Instant::now() + CALL_TIMEOUT);
             return batch::at_node(peers, &session, batch, target).await;
         }
-        // A local shard gets a batch too, because each separate part would be handed to another thread.
+        // A local shard gets a batch too, because otherwise each of its parts would be handed to another thread
+        // separately.
         let read = BatchRead {
             shard: batch.shard,
             tenant: self.session.tenant.clone(),
