@@ -21,8 +21,8 @@ const RETRY: Duration = Duration::from_millis(200);
 /// The first ring's epoch.
 const FIRST_EPOCH: u64 = 1;
 
-/// Waits until the meta state describes the cluster. Until then, it proposes the description whenever this node leads
-/// the meta group. If two descriptions are proposed, the first in the log counts.
+/// Waits until the meta state describes the cluster. Meanwhile, proposes the description whenever this node leads the
+/// meta group. If two descriptions are proposed, the first in the log takes effect.
 pub(crate) async fn bootstrap(
     group: Group,
     machine: MetaMachine,

@@ -12,11 +12,12 @@ use quorate_raft_log::{JournalDevice, LogDevice as _};
 use quorate_storage::{Store, StoreOptions};
 use rocksdb::{ColumnFamilyDescriptor, Options};
 
-/// Bytes of write-ahead log that RocksDB keeps for column families that are rarely flushed. A start reads all of it.
+/// The maximum size of the write-ahead log that RocksDB keeps for column families that are rarely flushed. A node reads
+/// all of that log when it starts.
 const MAX_WAL_BYTES: u64 = 128 << 20;
 /// The journal gives disk space back in pieces of this size.
 const SEGMENT_BYTES: u64 = 16 << 20;
-/// The lower and upper bound of the size of RocksDB's block cache, and also of its write buffers.
+/// The lower and upper bound of the size of RocksDB's block cache. The same bounds apply to its write buffers.
 const MIN_SHARE: u64 = 16 << 20;
 const MAX_SHARE: u64 = 1 << 30;
 
@@ -32,8 +33,8 @@ pub(crate) async fn open(
     let scratch = config.data_dir.join("scratch");
     let tables = Descriptors::of(config).tables;
     let opened = tokio::task::spawn_blocking(move || -> anyhow::Result<_> {
-        // Otherwise RocksDB would reserve 74 MiB for write-ahead logs that stay small, because entries go to the
-        // journal.
+        // With `fallocate`, RocksDB would reserve 74 MiB for its write-ahead logs. Those logs stay small, because
+        // entries go to the journal.
         let mut options = Options::default().get_options_from_string("allow_fallocate=false")?;
         options.create_if_missing(true);
         options.create_missing_column_families(true);

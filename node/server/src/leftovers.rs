@@ -1,7 +1,8 @@
 //! Removes the remains of deleted entries and rows from a node's database: from the journal, from RocksDB's write-ahead
 //! log, and from the files of the column families that are overwritten in place.
 //!
-//! Each step writes before it frees, and a write that fails ends the process. So each step claims its disk space first.
+//! Each step writes new data before it frees old data, and a write that fails ends the process. So each step claims its
+//! disk space first.
 
 use std::io;
 use std::sync::Arc;
@@ -34,10 +35,10 @@ impl Leftovers {
         self.resources.claim_disk(bytes).map_err(io::Error::other)
     }
 
-    /// Claims the space to write entries to the database, and then to flush them and compact them with the entries that
-    /// it already has.
+    /// Claims the disk space for moving `moved_bytes` of entries from the journal to the database. That includes the
+    /// space to flush them, and to compact them with the entries that the database already has.
     fn claim_move(&self, moved_bytes: u64) -> io::Result<DiskClaim> {
-        // A segment without entries has to be removed even from a full disk.
+        // Claim nothing for a segment without entries, because it has to be removed even if the disk is full.
         if moved_bytes == 0 {
             return Ok(DiskClaim::new(Arc::default(), 0));
         }

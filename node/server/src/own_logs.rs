@@ -20,9 +20,9 @@ use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{self, Layer};
 
-/// Further lines are dropped while this many bytes wait to be stored. They still appear on standard error.
+/// The maximum number of bytes that wait to be stored. Further lines aren't stored, but still appear on standard error.
 const MAX_WAITING_BYTES: usize = 1 << 20;
-/// A longer value is truncated.
+/// The maximum length of a value. A longer value is truncated.
 const MAX_VALUE_BYTES: usize = 8 << 10;
 /// The shortest time between two writes. It is needed because at the level `debug`, each write logs lines itself.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -54,8 +54,8 @@ impl Logged {
             self.lost.inc();
             return;
         }
-        // Each line gets a later time than the last, because equal lines with the same time would be mistaken for a
-        // resend.
+        // Each line gets a later time than the previous line, because equal lines with the same time would be mistaken
+        // for a resend.
         let time_ns = now_ns.max(waiting.last_ns + 1);
         waiting.bytes = bytes;
         waiting.last_ns = time_ns;
@@ -107,7 +107,8 @@ async fn store(context: Context, lines: Arc<dyn LineApi>) {
         tokio::time::sleep(PAUSE).await;
         let mut request = LOGGED.take(&stream);
         let mut retries = BACKOFF.retries();
-        // People later look for exactly the lines from an outage, so the write is retried until the outage ends.
+        // The write is retried until an outage ends, because the lines from an outage are the ones that people later
+        // look for.
         loop {
             let caller = Caller {
                 tenant: DEFAULT_TENANT.into(),

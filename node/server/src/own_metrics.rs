@@ -18,11 +18,12 @@ use quorate_write::WriteFrontend;
 
 /// The label `job` of the series.
 const JOB: &str = "quorate";
-/// Types and help are sent again after this number of writes, as they don't change while the program runs.
+/// The types and help texts of the metrics are sent only once per this number of writes, because they don't change
+/// while the program runs.
 const WRITES_PER_DESCRIPTION: u32 = 240;
 /// The delay before the first write, because the shards of a node that has just started have to elect leaders first.
 const ELECTIONS: Duration = Duration::from_secs(2);
-/// The first writes are this close together, so that rates have values within seconds of a start.
+/// The interval between the first writes. It is short, so that rates have values within seconds of a start.
 const EARLY_INTERVAL: Duration = Duration::from_secs(2);
 /// How long after the start the writes use `EARLY_INTERVAL`.
 const EARLY_FOR: Duration = Duration::from_secs(9);
@@ -85,15 +86,15 @@ impl OwnMetrics {
                 tokio::time::sleep(EARLY_INTERVAL).await;
                 continue;
             }
-            // This keeps a minimum distance from the previous write, wherever the ticks lie.
+            // Sleep first, so that two writes are never too close together, even if the next tick is imminent.
             tokio::time::sleep(self.every.min(EARLY_INTERVAL) / 2).await;
             // Waiting for the tick lets the writes of all nodes share a replication batch.
             next_tick(self.every).await;
         }
     }
 
-    /// Stores the current values, and returns how many samples were refused for good. If the write fails, returns how
-    /// many samples are lost, and the error.
+    /// Stores the current values, and returns how many samples were refused permanently. If the write fails, returns
+    /// the number of lost samples, and the error.
     async fn store(&self, described: bool) -> Result<u64, (u64, ApiError)> {
         let unreadable = |what: String| (0, ApiError::new(ErrorCode::Internal, what));
         let text = self

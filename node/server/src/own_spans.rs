@@ -1,7 +1,8 @@
 //! Stores this node's slow writes and queries as traces.
 //!
-//! Frontends open a span of the `tracing` crate for each request, and the write and read paths open children of it. A layer
-//! collects them, and a task stores those requests that were slow or that a sampled `traceparent` asks for.
+//! Frontends open a span of the `tracing` crate for each request, and the write and read paths open child spans. A
+//! layer collects the spans. A task stores the spans of each request that was slow, or whose `traceparent` header has
+//! the flag `sampled`.
 
 use std::fmt::Debug;
 use std::sync::{Arc, LazyLock};
@@ -24,7 +25,7 @@ use tracing_subscriber::registry::LookupSpan;
 
 /// The maximum number of child spans of one request. Further ones are dropped.
 const MAX_CHILDREN: usize = 200;
-/// Further requests are dropped while this number of them wait to be stored.
+/// The maximum number of requests that wait to be stored. Further requests are dropped.
 const MAX_WAITING: usize = 256;
 
 /// The requests that wait to be stored. This is a static, because the layer is installed before the node exists.

@@ -20,13 +20,13 @@ use quorate_runtime::{Bound, tick_time};
 use quorate_storage::SelectLimits;
 use quorate_write::{BatchLimits, IdleLinger, WriteOptions};
 
-/// The maximum number of Raft entries in flight for each shard. Several overlap, so that the next is proposed while
-/// earlier ones are synced and replicated. At the limit, parts accumulate into a larger entry.
+/// The maximum number of Raft entries in flight for each shard. Entries are pipelined: the next entry is proposed while
+/// earlier entries are being synced and replicated. At the limit, parts accumulate into a larger entry.
 const ENTRIES_IN_FLIGHT: usize = 4;
-/// The bytes of memory budget for each series in the cache of ids. A series takes about 34 bytes there, so the cache
-/// gets a fifteenth of the budget.
+/// The cache of series ids holds one series per this number of bytes in the memory budget. A series takes about 34
+/// bytes in the cache, so the cache uses a fifteenth of the budget.
 const BUDGET_BYTES_PER_CACHED_SERIES: u64 = 512;
-/// By default, a tenant may have one waiting read for this many HTTP connections of the node.
+/// By default, a tenant's limit of waiting reads is the node's limit of HTTP connections divided by this number.
 const CONNECTIONS_PER_WAITING_READ: u32 = 4;
 /// The maximum number of parts that wait for a shard's batcher.
 const QUEUED_PARTS: usize = 4_096;

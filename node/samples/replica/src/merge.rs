@@ -92,13 +92,13 @@ pub(crate) struct Merges {
     throttle: Throttle,
     passes: Passes,
     running: Option<Job>,
-    /// Whether the last job failed or did not take effect. If so, the next one waits for the caller's timer.
+    /// Whether the last job failed or did not take effect. If so, the next job waits for the caller's timer.
     has_failed: bool,
-    /// When an ordinary merge has last failed.
+    /// When an ordinary merge last failed. A merge is *ordinary* if it isn't part of a pass.
     ordinary_failed_at: Option<Instant>,
     /// The shard that was merged last. The search for the next merge starts after it.
     last: u32,
-    /// Ordinary merges since the last step of a pass.
+    /// The number of ordinary merges since the last step of a pass.
     ordinary: usize,
 }
 
@@ -126,7 +126,7 @@ impl Merges {
         }
     }
 
-    /// Whether nothing is under way, and nothing waits for its time.
+    /// Whether no job is running, and neither a retry nor a pass is waiting to begin.
     pub(crate) fn is_idle(&self) -> bool {
         self.running.is_none() && !self.has_failed && self.passes.is_idle()
     }
@@ -140,7 +140,8 @@ impl Merges {
         }
         let ended = async {
             match self.running.as_mut().filter(|job| job.outcome.is_none()) {
-                // A panic aborts the process through its hook, so only cancellation at shutdown is left.
+                // A panic aborts the process through the panic hook, so an error can only mean that the job was
+                // cancelled at shutdown.
                 Some(job) => job.outcome = Some((&mut job.handle).await.unwrap_or(Ok(None))),
                 None => std::future::pending().await,
             }
@@ -151,7 +152,7 @@ impl Merges {
         }
     }
 
-    /// Applies the result of a job that is done, and begins the next. The caller must not flush meanwhile, because a
+    /// Applies the result of a finished job, and begins the next job. The caller must not flush meanwhile, because a
     /// shard accepts only one change at a time.
     pub(crate) async fn step(&mut self, all: &[Arc<ShardReplica>]) {
         let request = self.shards.cleanings.waiting();
@@ -219,7 +220,8 @@ impl Merges {
     }
 
     async fn take_step(&mut self, step: Step, all: &[Arc<ShardReplica>]) {
-        // A replica that has left is erased as a whole.
+        // A replica that has left this node isn't found, and its step is skipped. Such a replica is erased as a whole
+        // anyway.
         let find = |id: ReplicaId| all.iter().find(|replica| replica.replica() == id).cloned();
         match step {
             Step::List(id) => {
@@ -249,8 +251,8 @@ impl Merges {
         }
     }
 
-    /// Flushes a replica, and returns whether the disk had space for that. If not, the pass is marked as failed, but
-    /// continues with the other replicas.
+    /// Flushes a replica, and returns whether the disk had space for the flush. If it didn't, the pass is marked as
+    /// failed, but continues with the other replicas.
     async fn flush(&mut self, replica: &ShardReplica) -> bool {
         let flushed = flush_and_purge(replica, &self.log, &*self.resources).await;
         if let (Err(error), Some(pass)) = (flushed, &mut self.passes.current) {
@@ -260,8 +262,9 @@ impl Merges {
         flushed.is_ok()
     }
 
-    /// Queues the steps of the pass for a replica. The replica is flushed first, which makes its deletions durable.
-    /// Only after a flush are series retired, and the tenants' retention cutoffs advanced for a merge.
+    /// Queues the steps of the pass for a replica. The replica is flushed first, for two reasons. The flush makes its
+    /// deletions durable. And only a flush retires series and advances the tenants' retention cutoffs that a merge
+    /// uses.
     async fn list(&mut self, replica: &ShardReplica) {
         if !self.flush(replica).await {
             return;
@@ -309,7 +312,7 @@ impl Merges {
     }
 
     async fn release(&mut self) {
-        // The journal removes nothing while its last purge is not synced.
+        // Sync the log first, because the journal removes nothing until its last purge is synced.
         let synced = self.log.write_rider(Vec::new()).await;
         let reclaimed = synced.and(self.log.reclaim().await);
         let space = self.space.clone();
@@ -356,7 +359,8 @@ impl Merges {
                     return false;
                 }
                 let took_effect = self.put_in_place(&replica, merged).await;
-                // A snapshot or the retention has replaced the inputs, and the day may still hold hidden samples.
+                // If the merge took no effect, a snapshot or the retention has replaced its inputs. The step is
+                // repeated, because the day may still hold hidden samples.
                 if let Some(step) = job.step.filter(|_| !took_effect) {
                     self.do_next(step);
                 }
@@ -386,7 +390,7 @@ impl Merges {
         let samples = merged.samples();
         let swapped = swap(replica.storage(), merged, &self.log).await;
         let took_effect = swapped.unwrap_or_else(|error| {
-            // As with a failed flush, the cause is the disk.
+            // Abort without a panic, as after a failed flush: the cause is the disk, so a backtrace would not help.
             tracing::error!(shard = replica.id(), %error, "a merge failed; stopping so that nothing is lost");
             std::process::abort();
         });
@@ -398,7 +402,7 @@ impl Merges {
         took_effect
     }
 
-    /// Waits until nothing is merged any more. A result that is not applied yet is discarded.
+    /// Waits until the running merge has ended. A result that is not applied yet is discarded.
     pub(crate) async fn finish(&mut self) {
         self.shards
             .cleanings

@@ -17,7 +17,7 @@ const WAIT_STEP: Duration = Duration::from_millis(100);
 /// The rate limit for all merges of a node.
 #[derive(Clone)]
 pub(crate) struct Throttle {
-    /// The most encoded bytes that merges read per second.
+    /// The maximum number of encoded bytes that merges read per second.
     bytes_per_second: u64,
     is_lifted: Arc<AtomicBool>,
     resources: Arc<dyn Resources>,
@@ -77,7 +77,7 @@ impl Pace {
         }
         while !self.throttle.is_stopped() {
             if self.throttle.is_lifted.load(Ordering::Relaxed) {
-                // Restart the count, so that what is read at full speed doesn't cause a wait later.
+                // Restart the count, so that the bytes that are read at full speed don't cause a wait later.
                 self.started = Instant::now();
                 self.read = 0;
             }
@@ -118,9 +118,10 @@ mod tests {
         for _ in 0..4 {
             assert!(pace.read(32 << 10).is_continue());
         }
-        // Reading the bytes allowed for an eighth of a second took nearly that long.
+        // The bytes that were read are the allowance for an eighth of a second, so reading them must have taken nearly
+        // that long.
         assert!(pace.started.elapsed() >= Duration::from_millis(100));
-        // This would take twelve days.
+        // At the limited rate, this read would take twelve days.
         let waiting = std::thread::spawn(move || (pace.read(1 << 40), pace));
         throttle.lift(true);
         let (flow, mut pace) = waiting.join().unwrap();

@@ -8,17 +8,19 @@ use std::time::{Duration, Instant};
 
 use quorate_raft_log::ReplicaId;
 
-/// While the tombstones of a shard take this much memory, its leader holds further deletions back. That is about
-/// 180,000 deletions of one series each. The meta row, which has to fit into a frame of a snapshot, takes less.
+/// The limit on the memory of a shard's tombstones. At this size, which is about 180,000 deletions of one series each,
+/// the shard's leader holds further deletions back. The tombstones take less space than this in the meta row, which has
+/// to fit into a frame of a snapshot.
 pub const MAX_TOMBSTONE_BYTES: u64 = 32 << 20;
-/// From this size of tombstones on, passes are not throttled, so that deletions seldom have to wait.
+/// If a shard's tombstones take at least this much memory, passes are not throttled, so that deletions seldom have to
+/// wait.
 const UNTHROTTLED_BYTES: u64 = MAX_TOMBSTONE_BYTES / 2;
-/// From this size of tombstones on, passes run without a pause between them.
+/// If a shard's tombstones take at least this much memory, passes run without a pause between them.
 const CONTINUOUS_BYTES: u64 = MAX_TOMBSTONE_BYTES / 16;
 /// Once there is work, a background pass normally waits at least this long, so that it covers further deletions too.
 const GATHER: Duration = Duration::from_secs(5);
-/// The pause after a pass is this many times as long as the pass, at least [`MIN_PAUSE`], and at most the
-/// interval of flushes.
+/// The pause after a pass is the duration of the pass times this factor. The pause is at least [`MIN_PAUSE`], and at
+/// most the flush interval.
 const PAUSE_FACTOR: u32 = 10;
 const MIN_PAUSE: Duration = Duration::from_secs(30);
 
@@ -31,9 +33,9 @@ pub(crate) enum Step {
     Rewrite(ReplicaId, i64),
     /// Flush a replica, at most this number of times, until its index has no labels of deleted series.
     FlushIndex(ReplicaId, u32),
-    /// Purge a replica's log and compact its labels, if that is worth it.
+    /// Purge a replica's log and compact its labels, if enough was removed to justify the cost.
     Compact(ReplicaId),
-    /// Give back the space of the logs.
+    /// Free the disk space of the purged logs.
     Release,
 }
 
@@ -48,12 +50,12 @@ pub(crate) struct Pass {
     began: Instant,
 }
 
-/// The work that a replica has waiting for a pass.
+/// The work that a pass would have to do on a replica.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Backlog {
     pub(crate) replica: ReplicaId,
     pub(crate) tombstone_bytes: u64,
-    /// Whether the replica has tombstones, labels of deleted series, or days that a tenant's retention has passed.
+    /// Whether the replica has tombstones, labels of deleted series, or days that are older than a tenant's retention.
     pub(crate) waits: bool,
 }
 
@@ -67,7 +69,7 @@ pub(crate) fn is_pressing(tombstone_bytes: u64) -> bool {
 pub(crate) struct Passes {
     pub(crate) current: Option<Pass>,
     flush_interval: Duration,
-    /// Since when something waits for a pass.
+    /// The time since which some replica has had work for a pass.
     waiting_since: Option<Instant>,
     /// When the last pass ended, and the pause after it.
     ended: Option<(Instant, Duration)>,
@@ -88,7 +90,7 @@ impl Passes {
         }
     }
 
-    /// Whether no pass is under way, and nothing waits for one.
+    /// Whether no pass is under way, and no work is waiting for a pass.
     pub(crate) fn is_idle(&self) -> bool {
         self.current.is_none() && self.waiting_since.is_none()
     }
@@ -98,7 +100,7 @@ impl Passes {
         self.current.as_ref().is_some_and(|pass| pass.request.is_some())
     }
 
-    /// Begins a pass, in place of the current one.
+    /// Begins a pass, which replaces the current pass if there is one.
     pub(crate) fn begin(
         &mut self,
         replicas: impl Iterator<Item = ReplicaId>,
@@ -128,7 +130,8 @@ impl Passes {
         let has_paused = self
             .ended
             .is_none_or(|(at, pause)| now.duration_since(at) >= pause);
-        // After a failure the pause is kept, because the pass would fail again at once.
+        // After a failure, the pause applies even if there are many tombstones, because an immediate retry would fail
+        // again.
         let is_continuous =
             !self.has_failed && waiting().any(|backlog| backlog.tombstone_bytes >= CONTINUOUS_BYTES);
         if is_continuous || (has_gathered && has_paused) {
@@ -151,9 +154,9 @@ impl Passes {
         *fullest = bytes.max(*fullest);
     }
 
-    /// Whether to compact a replica that has `bytes` of samples left. That is done on request, or when it has shrunk by
-    /// a quarter. A compaction costs a rewrite of all the replica's labels, and a snapshot for any replica that is
-    /// offline.
+    /// Whether to compact a replica that has `bytes` of samples left. A replica is compacted on request, or when it has
+    /// shrunk by a quarter. It isn't compacted more often because a compaction rewrites all of its labels, and makes
+    /// any offline replica need a snapshot.
     pub(crate) fn compacts(&mut self, replica: ReplicaId, bytes: u64) -> bool {
         let fullest = self.fullest.get(&replica).copied().unwrap_or_default();
         let compacts = self.is_requested() || bytes < fullest - fullest / 4;
@@ -170,7 +173,8 @@ mod tests {
 
     const INTERVAL: Duration = Duration::from_secs(900);
 
-    /// The seconds of an hour at which passes begin, if tombstones wait all the time and each pass takes `pass_s`.
+    /// Simulates an hour in which there are always tombstones and each pass takes `pass_s` seconds. Returns the seconds
+    /// at which passes begin.
     fn start_times(tombstone_bytes: u64, pass_s: u64, fails: bool) -> Vec<u64> {
         let mut passes = Passes::new(INTERVAL);
         let start = Instant::now();

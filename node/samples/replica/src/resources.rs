@@ -9,7 +9,8 @@ pub trait Resources: Send + Sync {
     fn is_memory_tight(&self) -> bool;
     /// Returns the log size at which a shard has to be flushed, given the available disk space.
     fn max_log_bytes(&self) -> u64;
-    /// Sets disk space aside for a flush. A flush that runs out of space ends the process, so none begins without this.
+    /// Reserves disk space for a flush. A flush that runs out of space ends the process, so no flush begins without a
+    /// reservation.
     fn claim_disk(&self, bytes: u64) -> Result<DiskClaim, NoSpaceToFlush>;
     /// The free disk space at which a compaction that begins now has to stop.
     fn compaction_floor_bytes(&self) -> u64;

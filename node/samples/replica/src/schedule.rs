@@ -24,7 +24,7 @@ pub struct FlushPolicy {
     pub interval: Duration,
     /// Log bytes after which a shard is flushed before its time.
     pub log_bytes: u64,
-    /// The most encoded bytes that merges read per second.
+    /// The maximum number of encoded bytes that merges read per second.
     pub compaction_rate: u64,
 }
 
@@ -37,7 +37,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// shard.
 const QUIET_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Flushes the local shards in turn until cancelled, earlier while memory or disk space is tight.
+/// Flushes the local shards in turn, until it is cancelled. Shards are flushed earlier while memory or disk space is
+/// tight.
 pub async fn run_flushes(
     shards: Arc<Shards>,
     log: RaftLog,
@@ -86,7 +87,8 @@ pub async fn run_flushes(
         let unflushed: u64 = all.iter().map(|replica| replica.unflushed_bytes()).sum();
         let still_holds = |(at, bytes): (Instant, u64)| bytes == unflushed && at.elapsed() < QUIET_INTERVAL;
         if has_news || !found_nothing.is_some_and(still_holds) {
-            // The step that ends a pass doesn't search for merges.
+            // The step that ends a pass doesn't search for merges. So a step counts as a fruitless search only if the
+            // merges were idle before it too.
             let was_idle = merges.is_idle();
             merges.step(&all).await;
             found_nothing = (was_idle && merges.is_idle()).then(|| (Instant::now(), unflushed));

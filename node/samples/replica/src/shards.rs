@@ -50,9 +50,9 @@ impl ShardReplica {
         self.unflushed.bytes()
     }
 
-    /// Estimates the most bytes that a flush would write now.
+    /// Estimates an upper bound of the bytes that a flush would write now.
     pub fn flush_bytes(&self) -> u64 {
-        /// What an ended series takes in an index block.
+        /// The size of an ended series in an index block.
         const INDEXED_SERIES_BYTES: u64 = 128;
         // Samples and labels take less space on disk than in the log, but a flush also writes the state of each series.
         let of_entries = self.unflushed_bytes().saturating_mul(3) / 2;
@@ -101,8 +101,8 @@ impl ShardReplica {
 
 /// The open shard replicas of this node.
 ///
-/// A shard can have two replicas here for a while: one that is leaving, and its successor. The older one, with the
-/// lower id, is read and written until it has left. The other is filled meanwhile.
+/// A shard can have two replicas here for a while: a replica that is leaving, and its successor. The leaving replica
+/// has the lower id, and serves reads and writes until it has left. Meanwhile, the successor catches up.
 #[derive(Default)]
 pub struct Shards {
     open: RwLock<BTreeMap<(u32, ReplicaId), Arc<ShardReplica>>>,
@@ -147,8 +147,8 @@ impl Shards {
         self.open.read().values().cloned().collect()
     }
 
-    /// Requests that a replica be flushed soon. A flush by the caller could collide with a compaction, whose work would
-    /// be lost.
+    /// Requests that a replica be flushed soon. The caller must not flush the replica itself, because its flush could
+    /// collide with a compaction, whose work would then be lost.
     pub fn request_flush(&self, replica: &ShardReplica) {
         replica.is_flush_requested.store(true, Ordering::Relaxed);
         self.requests.notify_one();
@@ -159,8 +159,8 @@ impl Shards {
         self.requests.notify_one();
     }
 
-    /// Removes from the disk, at full speed, what all replicas have deleted so far, and what tenants' retentions hide.
-    /// The work continues if the caller gives up.
+    /// Removes from the disk, at full speed, the samples that any replica has deleted so far, and those that tenants'
+    /// retentions hide. The work continues if the caller gives up.
     pub async fn clean(&self) -> Result<(), CleaningError> {
         self.cleanings.request().await
     }

@@ -1,4 +1,5 @@
-//! The entries of writes: what the leader of a shard proposes for a batch of parts, and which parts it admits.
+//! Turns writes into log entries: decides which parts the leader of a shard admits, and builds the entry that it
+//! proposes for a batch of parts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +14,8 @@ use quorate_raft_log::{GroupStatus, Role};
 use quorate_replica::decode_outcome;
 use quorate_storage::{PartOutcome, check_part, encode_write_entry};
 
-/// The largest part of a node's own metrics that is stored even if its shard has no room. Such parts usually take some
-/// ten KiB. A larger one is admitted like any other part.
+/// The maximum size of a part with a node's own metrics that is stored even if its shard has no room. Such parts
+/// usually take a few tens of KiB. A larger part is admitted by the same rules as any other part.
 const MAX_OWN_PART_BYTES: usize = 1 << 20;
 
 /// Where the samples of a write come from.
@@ -59,7 +60,7 @@ impl Batchers {
         }
     }
 
-    /// Commits a part at a replica that leads. The part was checked to be well-formed before.
+    /// Commits a part at a leader replica. The caller must have checked that the part is well-formed.
     pub(crate) async fn submit(
         &self,
         replica: &Arc<Replica>,
@@ -126,8 +127,9 @@ async fn commit(replica: &Replica, parts: &[Bytes], now_ms: i64) -> Result<Vec<C
         .collect())
 }
 
-/// A planted bug: answers as soon as `reached` passes the current end of the leader's log, where the entry will be. The
-/// outcome of apply is not known yet, so every sample is reported as stored.
+/// A planted bug: responds as soon as the log index that `reached` returns is past the current end of the leader's log,
+/// which is where the entry will be appended. The outcome of apply is not known yet, so every sample is reported as
+/// stored.
 async fn respond_early(
     replica: &Replica,
     entry: Bytes,

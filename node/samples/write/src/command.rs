@@ -21,10 +21,10 @@ use quorate_storage::{Deletion, MAX_DELETION_MATCHERS, encode_deletion_entry};
 
 use super::quota::Quotas;
 
-/// How often a deletion checks whether the older deletions that it waits for have left the disk.
+/// How often a waiting deletion checks whether the tombstones of older deletions have been removed from the disk.
 const TOMBSTONES_POLL: Duration = Duration::from_millis(100);
 
-/// Sends commands to the leaders of shards, and carries out those that others send.
+/// Sends commands to the leaders of shards, and executes the commands that other nodes send.
 pub struct ShardCommands {
     shards: Arc<Shards>,
     leaders: Arc<Leaders>,
@@ -99,8 +99,8 @@ impl ShardCommands {
         self.quotas.command(command).await
     }
 
-    /// Writes the limits that this node knows into the log of each of `shards`, so that no shard applies older
-    /// ones.
+    /// Writes the limits that this node knows into the log of each of `shards`, so that no shard keeps enforcing older
+    /// limits.
     pub async fn spread_limits(
         &self,
         shards: impl Iterator<Item = u32>,

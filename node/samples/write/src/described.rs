@@ -1,5 +1,5 @@
-//! Metric families whose metadata was stored recently. Remote write 2.0 sends metadata with every series; storing it
-//! once in a while is enough, as with 1.0.
+//! Metric families whose metadata was stored recently. Remote write 2.0 sends metadata with every series, but it is
+//! enough to store it occasionally, as happens with remote write 1.0.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};

@@ -17,7 +17,7 @@ use tonic::transport::Channel;
 
 use super::{Committed, Origin};
 
-/// Messages queued for one peer's stream.
+/// The maximum number of messages that are queued for one peer's stream.
 const STREAM_QUEUE: usize = 256;
 
 /// Streams to all peers, opened at first use and again after a failure.

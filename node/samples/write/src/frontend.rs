@@ -1,4 +1,5 @@
-//! What the writes of all protocols share: memory and rate limits, and metrics of the outcome.
+//! The steps that the writes of all protocols share: checking the memory and rate limits, and counting the outcome in
+//! metrics.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -49,11 +50,12 @@ impl WriteFrontend {
         self.path.cached_series()
     }
 
-    /// Stores this node's own metrics, regardless of the memory budget and the tenant's rate, because alerts about
-    /// overload read them. The method is not part of [`WriteApi`], so no frontend can reach it.
+    /// Stores this node's own metrics. The memory budget and the tenant's rate limit don't apply, because the alerts
+    /// about overload need these metrics. The method is not part of [`WriteApi`], so no frontend can reach it.
     ///
-    /// The future is boxed, so that it is compiled here. An `async fn` is compiled again in the caller's crate, which
-    /// is optimised for size, and the first write starts the batching and forwarding tasks that all later writes use.
+    /// The future is boxed, so that it is compiled in this crate. An `async fn` would be compiled again in the caller's
+    /// crate, which is optimised for size. That would slow down all writes, because the first write starts the batching
+    /// and forwarding tasks that all later writes use.
     pub fn store_own_metrics<'a>(
         &'a self,
         caller: &'a Caller,
@@ -79,7 +81,7 @@ impl WriteFrontend {
         outcome
     }
 
-    /// Refuses what a tenant's rate does not allow.
+    /// Refuses a batch that exceeds the tenant's rate limit.
     fn admit(&self, tenant: &str, batch: &Batch) -> Result<(), ApiError> {
         let per_second = self.path.samples_per_second(tenant);
         let samples: usize = match per_second {
@@ -135,8 +137,9 @@ impl WriteApi for WriteFrontend {
     }
 }
 
-/// Makes an error retryable. Once a write is decoded, a part can only fail between nodes, for example when an older
-/// node doesn't understand a newer one. The samples are valid, so the sender has to keep them.
+/// Makes an error retryable. After a write is decoded, its parts can only fail for reasons within the cluster, for
+/// example because an older node doesn't understand a newer node. The samples are valid, so the sender has to keep them
+/// and retry.
 fn still_storable(error: ApiError) -> ApiError {
     if error.code.retryable() {
         error

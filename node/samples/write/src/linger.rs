@@ -1,8 +1,8 @@
-//! Lets writes that nobody waits for share a replication batch.
+//! Delays writes that aren't urgent, so that they share a replication batch.
 //!
-//! At a low rate, nearly all the cost of a write is that of its batch. So such writes wait for a common moment on the
-//! node that has received them, and are then sent to their leaders together. The moments are aligned to the wall clock,
-//! like the ticks of the leaders' batchers.
+//! At a low rate, nearly all the cost of a write is the cost of its batch. So the node that has received such writes
+//! holds them until a common moment, and then sends them to their leaders together. These moments are aligned to the
+//! wall clock, like the ticks of the leaders' batchers.
 
 use std::time::{Duration, Instant};
 
@@ -10,17 +10,18 @@ use quorate_cluster::groups::BatchLimits;
 use quorate_ingest::Pace;
 use quorate_runtime::{unix_time, until_multiple};
 
-/// A write waits only if its sender has been idle for this many times the longest wait. A sender that is slowed down by
-/// the wait sends its next request sooner than that, so its writes stop waiting.
+/// A write waits only if its sender has been idle for at least this factor times the longest wait. If the wait slows a
+/// sender down, the sender's idle time becomes shorter than that, and so its writes stop waiting.
 const IDLE_FACTOR: u32 = 5;
-/// Background writes wait up to this many times `write.idle_linger`.
+/// Background writes wait for at most `write.idle_linger` times this factor.
 const BACKGROUND_FACTOR: u32 = 5;
 
 /// Decides how long a write waits for others.
 #[derive(Debug, Clone, Copy)]
 pub struct IdleLinger {
     longest: Duration,
-    /// Writes are released this long before a tick, so that they reach their leaders in time for it.
+    /// Writes are released this long before a tick of the batchers, so that they reach their leaders in time for that
+    /// tick.
     lead: Duration,
 }
 
@@ -55,7 +56,8 @@ impl IdleLinger {
                 .find(|period| *period * IDLE_FACTOR <= idle),
             Pace::Background => Some(self.longest * BACKGROUND_FACTOR),
         };
-        // Skip a wait that is long compared with the time left. A write needs that time for retries and elections.
+        // Skip a wait that is long compared with the time until the deadline. A write needs that time for retries and
+        // elections.
         let period = period.filter(|period| *period * IDLE_FACTOR <= left);
         until_multiple(since_epoch + self.lead, period.unwrap_or_default())
     }

@@ -15,12 +15,13 @@ use quorate_proto::internal::QuotaRequest;
 use quorate_replica::ShardReplica;
 use quorate_storage::{ACTIVITY_SPAN_MS, HeldQuota, Quota, encode_quota_entry, encode_quota_return_entry};
 
-/// How long a shard keeps new quota for the write that asked for it. Without that, shards would take the last of a
-/// limit from each other before any of them has used it.
+/// How long a shard reserves new quota for the write that asked for it. Without the reservation, shards would keep
+/// taking the last free quota from each other before any of them has used it.
 const RESERVED_FOR: Duration = Duration::from_secs(1);
 /// Longest wait for the other shards to return quota.
 const RECLAIM_TIMEOUT: Duration = Duration::from_secs(3);
-/// How many times a request may reclaim quota and lose it to other requests before its sender has to retry.
+/// How many times a request may reclaim quota and then lose it to other requests. After that, the request fails and its
+/// sender has to retry.
 const MAX_RECLAIMS: u32 = 8;
 /// The initial interval for polling a condition that has no notification.
 const PAUSE: Duration = Duration::from_millis(4);
@@ -30,11 +31,11 @@ const RECLAIM_PAUSES: Backoff = Backoff::new(Duration::from_millis(8), Duration:
 /// Sends a request to the leader of a shard, with a deadline.
 type QuotaCall<'a> = dyn Fn(u32, QuotaRequest, Instant) -> BoxFuture<'a, Result<bool, ApiError>> + Sync + 'a;
 
-/// What the requests of one tenant on one shard share.
+/// The state that the quota requests of one tenant on one shard share.
 #[derive(Default)]
 struct Demand {
-    /// Serializes requests, so that concurrent ones don't each take a share. Holds the start time of the last search
-    /// for unused quota that found the tenant's limit used up.
+    /// Serializes requests, so that concurrent requests don't each take a share of the limit. The value is the time at
+    /// which the last fruitless search for unused quota began.
     turn: tokio::sync::Mutex<Option<Instant>>,
     /// The number of series that the shard will have once the waiting write is applied, and until when they are
     /// reserved.
@@ -52,7 +53,7 @@ impl Demand {
     }
 }
 
-/// Gets shares of tenants' limits for shards that this node leads, and returns them.
+/// Obtains shares of tenants' series limits for the shards that this node leads, and gives unused shares back.
 pub struct Quotas {
     view: Arc<CurrentView>,
     meta: MetaReplica,
@@ -77,8 +78,8 @@ impl Quotas {
         }
     }
 
-    /// Builds a request, in the quota epoch that this node knows, that asks for no more quota. It only makes a shard
-    /// report its current quota to the meta group.
+    /// Builds a request that asks for no additional quota, with the quota epoch that this node knows. The request only
+    /// makes a shard report its current quota to the meta group.
     pub(super) fn request(&self, tenant: &str) -> Result<QuotaRequest, ApiError> {
         Ok(QuotaRequest {
             tenant: tenant.to_owned(),
@@ -97,8 +98,8 @@ impl Quotas {
         self.meta.command(&self.peers, command).await
     }
 
-    /// Carries out a request for a shard that this node leads. Returns `false` if the request wants quota or reclaims
-    /// it, and the tenant's limit is used up.
+    /// Carries out a request for a shard that this node leads. Returns `false` if the request asks for quota or
+    /// reclaims quota, but the tenant's limit is used up.
     pub(super) async fn execute(
         &self,
         replica: &ShardReplica,
@@ -126,7 +127,7 @@ impl Quotas {
         self.raise(replica, tenant, request.wanted, ask, deadline).await
     }
 
-    /// Whether the view has limits that are as new as those of the caller.
+    /// Whether the limits in this node's view are at least as new as the caller's limits.
     fn has_heard(&self, request: &QuotaRequest) -> Result<bool, ApiError> {
         let view = self.view.known()?;
         // The view lags slightly behind the state machine.
@@ -149,7 +150,7 @@ impl Quotas {
         Ok(view)
     }
 
-    /// Gets room for `wanted` more series, or for some of them. `false` if the tenant is at its limit.
+    /// Obtains quota for `wanted` more series, or for some of them. Returns `false` if the tenant is at its limit.
     async fn raise(
         &self,
         replica: &ShardReplica,
@@ -208,7 +209,8 @@ impl Quotas {
                 return Err(ApiError::new(ErrorCode::Overloaded, what));
             }
             if reclaims > 0 {
-                // Other leaders may not know yet that the rest of the limit has been granted.
+                // Back off before searching again, because other leaders may not know yet that the rest of the limit
+                // has been granted.
                 tokio::time::sleep(RECLAIM_PAUSES.ceiling(reclaims)).await;
             }
             let began = Instant::now();
@@ -238,7 +240,8 @@ impl Quotas {
         for (response, shard) in join_all(asked).await.into_iter().zip(view.shards()) {
             match response {
                 Ok(true) => return Ok(true),
-                // The shard that failed may have unused quota, so the write is not refused permanently.
+                // The shard that failed may have unused quota. Return its error, so that the write is not refused
+                // permanently.
                 Err(e) if view.tenants.granted(tenant, shard) > view.tenants.returned(tenant, shard) => {
                     found = Err(e);
                 }
@@ -248,8 +251,8 @@ impl Quotas {
         found
     }
 
-    /// Gives back the quota that a tenant doesn't use on this shard. If there is none, no log entry is needed. Returns
-    /// whether the meta group may have quota to grant now.
+    /// Gives back the quota that a tenant doesn't use on this shard. No log entry is written if there is no unused
+    /// quota. Returns whether the meta group may have quota to grant now.
     async fn give_back(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<bool, ApiError> {
         let shard = replica.id();
         let storage = replica.storage();
@@ -268,7 +271,8 @@ impl Quotas {
             tokio::time::sleep(PAUSE).await;
         };
         let now_ms = self.gate.stamp()?;
-        // Series become inactive only when an entry advances the log's time into another activity span.
+        // Series become inactive only when an entry advances the log's time into another span of activity. So if the
+        // log's time is behind, an entry is proposed even though no quota seems to be unused.
         let is_behind = now_ms.div_euclid(ACTIVITY_SPAN_MS) > storage.now_ms().div_euclid(ACTIVITY_SPAN_MS);
         if held.unused(active) > 0 || (active > 0 && is_behind) {
             propose(replica, encode_quota_return_entry(now_ms, tenant, held.epoch)).await?;
@@ -369,7 +373,7 @@ async fn propose(replica: &ShardReplica, entry: bytes::Bytes) -> Result<(), ApiE
 
 fn unexpected(reply: Reply) -> ApiError {
     match reply {
-        // The most likely cause is a new epoch, which this node is about to learn of.
+        // The error is retryable, because the most likely cause is a new epoch, which this node is about to learn of.
         Reply::Refused(why) => ApiError::new(ErrorCode::Starting, why),
         other => {
             let what = format!("the meta group answered {other:?} about a quota");

@@ -29,14 +29,15 @@ use super::series_cache::{KnownSeries, SeriesCache};
 use super::serve::commit_here;
 use super::{Batchers, Committed, Origin, ShardCommands};
 
-/// The number of attempts for a part whose shard seems to have lost its quorum. It may be only this node that is cut
-/// off from the shard.
+/// The number of attempts for a part whose shard seems to have lost its quorum. There is more than one attempt because
+/// the shard may be healthy, with only this node cut off from it.
 const LOST_TRIES: u32 = 2;
-/// The maximum number of attempts for a part whose series have to be sent again with labels. One repeat is for stale
-/// ids, one for ids that were retired meanwhile, and a few for series quota that other writes use up meanwhile.
+/// The maximum number of attempts for a part whose series have to be sent again with labels. It allows one retry for
+/// stale ids, one for ids that were retired meanwhile, and a few for series quota that other writes use up meanwhile.
 const LABEL_ATTEMPTS: u32 = 8;
 
-/// Batches of at least this size are placed on a thread that may block, because that takes some milliseconds.
+/// A batch with at least this number of samples is placed on a blocking thread, because placing it takes some
+/// milliseconds.
 const LARGE_BATCH_SAMPLES: usize = 50_000;
 
 /// Newly registered series: the position in the request, the key in the cache, and the shard and id.
@@ -63,9 +64,9 @@ pub struct WritePath {
 /// How a node takes writes.
 #[derive(Debug, Clone)]
 pub struct WriteOptions {
-    /// The most series whose ids the node caches.
+    /// The maximum number of series whose ids the node caches.
     pub cached_series: usize,
-    /// Limits of whole requests. The limits of one series are replicated instead.
+    /// The limits of whole requests. The limits of a single series are not set here: they come from the meta group.
     pub request_limits: DecodeLimits,
     /// Whether start timestamps are stored.
     pub starts: bool,
@@ -208,7 +209,7 @@ impl WritePath {
             }
         }
         for mut learnt in [learnt, companions] {
-            // Cached in request order, because the next request will have the same order.
+            // The series are cached in the order of the request, because the next request will have the same order.
             learnt.sort_unstable_by_key(|(position, _, _)| *position);
             self.cache
                 .insert(learnt.into_iter().map(|(_, key, known)| (key, known)));
@@ -228,8 +229,8 @@ impl WritePath {
         outcome
     }
 
-    /// Commits the parts of one shard in their order, up to the first that fails. Series whose ids the shard doesn't
-    /// know, or that first needed more quota, are sent again with labels before the next part.
+    /// Commits the parts of one shard in order, and stops at the first part that fails. If the shard doesn't know the
+    /// id of a series, or needed more quota for it, the series is sent again with labels before the next part.
     async fn resolve(
         &self,
         view: &View,
@@ -241,7 +242,8 @@ impl WritePath {
     ) -> (WriteOutcome, Learnt) {
         let mut outcome = WriteOutcome::default();
         let mut learnt = Learnt::new();
-        // A stack: the next part is at the end, with the number of attempts that led to it.
+        // A stack with the next part at the end. Each part comes with the number of attempts that were made for its
+        // series so far.
         let mut waiting: Vec<_> = parts.into_iter().rev().map(|part| (part, 0)).collect();
         let mut repeated = Repeated::default();
         while let Some((mut part, attempts)) = waiting.pop() {
@@ -422,7 +424,7 @@ fn registered(new_ids: &[u64], ordinal: u32) -> bool {
     new_ids.get(ordinal as usize).is_some_and(|id| *id != u64::MAX)
 }
 
-/// Names the limit that a refusal of labels comes from.
+/// Adds the name of the exceeded limit to the message of a refusal of labels.
 fn name_label_limit(refused: &mut Refused, tenant: &str) {
     let Some(name) = limit_behind(refused.reason) else {
         return;

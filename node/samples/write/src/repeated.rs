@@ -11,7 +11,7 @@ pub(super) fn undecided(samples: u64, outcome: &PartOutcome) -> u64 {
     samples.saturating_sub(outcome.stored + outcome.duplicates + refused)
 }
 
-/// The number of samples that are sent again, and are counted already.
+/// The number of samples that are being sent again although they are counted already.
 #[derive(Default)]
 pub(super) struct Repeated(u64);
 
@@ -21,8 +21,8 @@ impl Repeated {
         self.0 += resent.saturating_sub(undecided);
     }
 
-    /// Deducts the repeated samples from the outcome of a part that was sent again, in which they appear as duplicates
-    /// or as refused.
+    /// Deducts the repeated samples from the outcome of a part that was sent again. In that outcome, they appear as
+    /// duplicates or as refused.
     pub(super) fn deduct_from(&mut self, outcome: &mut PartOutcome) {
         let refused = outcome
             .rejections

@@ -1,9 +1,9 @@
-//! Remembers which id a series has, by the hash of its label bytes as they arrived, so that labels are neither sorted
-//! nor compared again. This is only a cache: a miss costs time, and the shard answers a stale id with "send labels".
+//! Caches the id of each series, keyed by a hash of its label bytes as they arrived, so that labels are neither sorted
+//! nor compared again. This is only a cache: a miss costs time, and if an id is stale, the shard asks for the labels.
 //!
 //! The series of a scrape come in the same order every time. So series are kept in the order in which they were learnt,
-//! and the one after the last hit is tried first. Memory is then read from front to back, whereas a hash table would
-//! miss the CPU's caches for every series.
+//! and a look-up first tries the entry after the last hit. Memory is then read from front to back, whereas a hash table
+//! would miss the CPU's caches for every series.
 
 use std::num::NonZeroU16;
 use std::time::{Duration, Instant};
@@ -37,8 +37,8 @@ struct State {
     young: Generation,
     old: Generation,
     epoch: u64,
-    /// How many entries `young` may have before [`SeriesCache::forget_stale`] asks again for the number of series that
-    /// take samples.
+    /// The number of entries that `young` may reach before [`SeriesCache::forget_stale`] asks again how many series are
+    /// receiving samples.
     expected: usize,
 }
 
@@ -75,7 +75,8 @@ impl SeriesCache {
         }
     }
 
-    /// Forgets everything when the ring changed: ids are known per shard, and shards may have moved.
+    /// Clears the cache if the ring has changed. An id is valid only within its shard, and a series may now belong to
+    /// another shard.
     pub(super) fn enter_epoch(&self, epoch: u64) {
         if self.state.read().epoch == epoch {
             return;
@@ -115,8 +116,9 @@ impl SeriesCache {
         }
     }
 
-    /// Drops the older generation if the younger one has reached `GENERATION_AGE_MAX`, or has twice as many entries as
-    /// there are series that take samples. `open_series` returns the number of such series, if this node can tell.
+    /// Drops the older generation if the younger generation has reached `GENERATION_AGE_MAX`, or has twice as many
+    /// entries as there are series that receive samples. `open_series` returns the number of such series, if this node
+    /// knows it.
     ///
     /// Series that are in use survive, because a look-up moves them to the younger generation.
     pub(super) fn forget_stale(&self, now: Instant, open_series: impl FnOnce() -> Option<u64>) {
@@ -151,7 +153,7 @@ impl SeriesCache {
         state.old.remove(key);
     }
 
-    /// Series remembered.
+    /// Returns the number of cached series.
     pub(super) fn len(&self) -> usize {
         let state = self.state.read();
         state.young.index.len() + state.old.index.len()
@@ -212,7 +214,7 @@ pub(super) struct LookUp<'a> {
     state: RwLockReadGuard<'a, State>,
     /// The position at which the next series is expected.
     expected: u32,
-    /// The second guess: the entry after the last series that was not where it was expected.
+    /// The position that is tried second: the entry after the last series that was found at an unexpected position.
     strayed: u32,
     learnt: Vec<(u128, KnownSeries)>,
 }
@@ -226,12 +228,14 @@ impl LookUp<'_> {
             return Some(known);
         }
         if let Some(known) = young.at(self.strayed, key) {
-            // The order has changed, or this is another sender: continue from there.
+            // The second guess was right, so the order has changed, or this is another sender. Continue from that
+            // position.
             (self.expected, self.strayed) = (self.strayed + 1, self.expected + 1);
             return Some(known);
         }
         if let Some(position) = young.find(key) {
-            // Either this series replaced another, or a new run begins here.
+            // Either this series replaced another, or a new run of consecutive entries begins here. The two guesses
+            // cover both cases.
             self.expected += 1;
             self.strayed = position + 1;
             return young.at(position, key);

@@ -17,7 +17,8 @@ use tonic::{Status, Streaming};
 
 use super::{Batchers, Committed, Origin};
 
-/// Forwarded parts of one peer that are worked on at a time; more wait in its stream.
+/// The maximum number of one peer's forwarded parts that are processed concurrently. Further parts wait in the peer's
+/// stream.
 const FORWARDS_IN_FLIGHT: usize = 512;
 
 /// Commits the parts of a peer's stream. Replies come in any order.
@@ -27,7 +28,8 @@ pub fn serve_forwards(
     view: Arc<CurrentView>,
     parts: Streaming<ForwardRequest>,
 ) -> BoxStream<'static, Result<ForwardResponse, Status>> {
-    // A task for each part would cost a wake-up for each, and would separate replies that are ready together.
+    // All parts are polled on one task. A task for each part would cost a wake-up per part, and would separate replies
+    // that are ready together.
     let parts = parts.map_while(Result::ok);
     let replies = parts.map(move |part| {
         let leaders = leaders.clone();
@@ -41,7 +43,7 @@ pub fn serve_forwards(
     ))
 }
 
-/// Commits one forwarded part. An error says why not, and which node leads.
+/// Commits one forwarded part. If that fails, the response has the reason and names the leader.
 async fn serve_forwarded(
     leaders: &Leaders,
     batchers: &Batchers,
@@ -119,7 +121,7 @@ fn shard_of(request: &ForwardRequest) -> Result<u32, ApiError> {
     Err(ApiError::new(ErrorCode::Internal, what))
 }
 
-/// Commits a part at this node's replica, which leads.
+/// Commits a part at this node's replica, which must be the leader.
 pub(super) async fn commit_here(
     batchers: &Batchers,
     replica: &Arc<Replica>,

@@ -1,4 +1,5 @@
-//! The parts of a node that its gRPC services use. The port opens first, so most of them are filled in later.
+//! The parts of a node that its gRPC services use. The gRPC port opens before most of these parts exist, so they are
+//! filled in later.
 
 use std::sync::{Arc, OnceLock};
 
@@ -24,7 +25,7 @@ pub struct ForPeers {
     pub meta: MetaReplica,
     /// Lets new nodes join.
     pub invitations: Invitations,
-    /// Plans moves, and knows what the replicas here use.
+    /// Plans moves, and knows the resource usage of this node's replicas.
     pub planner: Arc<Planner>,
     /// Finds the leader of each group.
     pub leaders: Arc<Leaders>,
@@ -68,7 +69,7 @@ pub struct Cells {
 }
 
 impl Cells {
-    /// Returns the peer discovery, which looks for members, and answers those that look for this node.
+    /// Returns the peer discovery, which looks for members, and answers the members that look for this node.
     pub fn peer_discovery(&self) -> PeerDiscovery {
         PeerDiscovery::new(self.binding.clone(), self.peers.clone())
     }

@@ -36,8 +36,8 @@ use crate::cells::{Cells, ForPeers};
 /// The maximum number of messages of a shard read that wait for a slow peer.
 const READ_QUEUE: usize = 4;
 
-/// Adds the service to `routes`. This is done here because the code that decodes and encodes its messages is compiled
-/// in the crate that adds the service.
+/// Adds the service to `routes`. This function is in this optimised crate because the code that decodes and encodes the
+/// service's messages is compiled in the crate that adds the service.
 pub fn add_peer_service(routes: Routes, cells: Cells) -> Routes {
     let server = PeerServer::new(PeerService { cells })
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
@@ -306,7 +306,7 @@ async fn meta_command(node: &ForPeers, peers: &Peers, request: MetaRequest) -> M
     }
 }
 
-/// Checks whether an empty node may get new replicas. If it must not yet, the error is the response to send.
+/// Checks whether an empty node may get new replicas. If it may not get them yet, `Err` has the response to send.
 async fn check_join(node: &ForPeers, peers: &Peers, request: (u64, u64)) -> Result<(), MetaResponse> {
     // Only the leader knows the newest placement.
     if node.meta.group.status().role != Role::Leader {
@@ -315,7 +315,7 @@ async fn check_join(node: &ForPeers, peers: &Peers, request: (u64, u64)) -> Resu
     }
     let checked = check_replacement(&node.meta, peers, node.reader.indexes(), request).await;
     // The refusal is sent as a regular reply, not as an error. After an error, the caller would ask the other nodes,
-    // and report only what the last one says.
+    // and report only the response of the last of them.
     checked.map_err(|error| match encode_reply(&Reply::Refused(error.message)) {
         Ok(reply) => MetaResponse {
             reply,

@@ -1,4 +1,4 @@
-//! Nodes become a cluster through each other's real servers.
+//! Tests that nodes form a cluster, with real gRPC servers.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -178,7 +178,7 @@ async fn three_empty_nodes_become_one_cluster_and_remember_it() {
     }
 }
 
-/// Any node may be the first leader of the meta group, also one whose name server doesn't know all peers yet.
+/// Any node may be the first leader of the meta group, even a node whose DNS server doesn't know all peers yet.
 #[tokio::test]
 async fn every_initial_node_knows_the_first_level_without_hearing_from_its_peers() {
     let tmp = tempfile::tempdir().unwrap();
@@ -233,7 +233,8 @@ async fn an_empty_node_waits_for_unreachable_peers_and_names_them() {
 async fn an_empty_node_that_meets_a_cluster_never_bootstraps_another() {
     let tmp = tempfile::tempdir().unwrap();
     let (mut listeners, nodes) = listeners(2).await;
-    // Node 2 has a cluster, but no log with which it could admit a node. Node 1 would be the bootstrapping node.
+    // Node 2 belongs to a cluster, but has no log with which it could admit a node. Node 1 is empty, and would be the
+    // bootstrapping node of a new cluster.
     let bound = Former::start(&tmp.path().join("2"), 2, listeners.remove(1), &nodes);
     bound.binding.bind_initial_node(&bind_request("a")).unwrap();
     bound.peers.set_cluster("a", "");

@@ -70,7 +70,7 @@ async fn without_certificates_a_node_is_asked_whether_it_calls() {
         .unwrap()
         .connect_lazy();
     assert_refused(&stranger, "a stranger", &[]).await;
-    // The cluster's id is no secret: every client receives it.
+    // A stranger can send the right cluster id, because the id is no secret: every client receives it.
     let claims = [(CLUSTER_ID_HEADER, cluster.as_str()), (NODE_ID_HEADER, "2")];
     assert_refused(&stranger, "a stranger without a pass", &claims).await;
     let claims = [

@@ -96,7 +96,8 @@ impl Locator for JoinService {
         let subject = remote.and_then(|remote| remote.subject.as_ref());
         let caller = match (&request.get_ref().caller, subject) {
             (Some(caller), _) => Some(caller.node_id),
-            // A request that only asks which node listens here names no caller, so the certificate's node is used.
+            // A request that only asks which node listens at this address doesn't name its caller. The caller is then
+            // taken from the certificate.
             (None, Some(Subject::Node { node, .. })) => Some(*node),
             (None, _) => None,
         };

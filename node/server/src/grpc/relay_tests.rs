@@ -20,7 +20,7 @@ use tonic::{Status, Streaming};
 use super::formation_tests::{Former, LIMIT, listeners};
 use super::guard_tests::{CLUSTER, tls};
 
-/// Starts three nodes, of which the first reaches the second through a proxy. Aborting the returned task of the proxy
+/// Starts three nodes. The first node reaches the second through a proxy. Also returns the proxy's task: aborting it
 /// cuts that link.
 async fn cluster(dir: &Path, tls: impl Fn(u64) -> Arc<Tls>) -> (Vec<Former>, JoinHandle<()>) {
     let (listeners, nodes) = listeners(3).await;
@@ -100,7 +100,7 @@ async fn a_node_measures_its_cpu_delay_at_its_listener_and_not_at_the_address_fo
     let one = Former::start(&tmp.path().join("1"), 1, listeners.remove(0), &behind_proxy);
     tokio::join!(one.form(), two.form());
     tokio::spawn(monitor_links(one.peers.clone(), one.listener, true));
-    // A link with a single probe isn't settled.
+    // Probe a second time, because the state of a link isn't settled after a single probe.
     hello(&one.peers, 2).await.unwrap();
 
     let has_measured = async || {
@@ -115,7 +115,7 @@ async fn a_node_measures_its_cpu_delay_at_its_listener_and_not_at_the_address_fo
     two.stop.cancel();
 }
 
-/// Opens a tunnel from `node` through node 3. It lasts as long as the sender.
+/// Opens a tunnel from `node` through node 3. The tunnel stays open until the returned `Sender` is dropped.
 async fn tunnel(node: &Former, to: u64) -> Result<(Sender<TunnelFrame>, Streaming<TunnelFrame>), Status> {
     let (sender, frames) = tokio::sync::mpsc::channel(1);
     let data = Default::default();

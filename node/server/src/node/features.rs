@@ -81,7 +81,7 @@ impl Features {
         let cleaner = quorate_clean_service::start(&context);
         logs.clean_with(&cleaner);
         own_logs::start(&context, logs.clone());
-        // Only pushed samples are cleaned.
+        // Only pushed samples are cleaned, so only the sources of pushed samples get this context.
         let cleaned = context.with_write(cleaner.clone());
         let pushgateway = quorate_pushgateway::start(&cleaned);
         quorate_kafka::start(&cleaned);
@@ -124,8 +124,9 @@ impl Features {
     }
 }
 
-/// Starts the features for traces and logs. Unlike other features they don't take the `Context`: they have Raft groups
-/// of their own, and the `Context` contains them, so that other features can store spans and log lines.
+/// Starts the features for traces and logs. Unlike other features, these two don't take the `Context`. They have Raft
+/// groups of their own, and they are part of the `Context` themselves, so that other features can store spans and log
+/// lines.
 fn start_records(
     config: &Arc<Config>,
     groups: &Groups,

@@ -186,8 +186,8 @@ fn attach_room(cells: &grpc::Cells, memory: Arc<MemoryBudget>, view: Arc<Current
     });
 }
 
-/// Lets the log accept only the snapshots that there is room for. `replicas` is weak because the replicas hold the log,
-/// so the log must not hold them.
+/// Makes the log accept a snapshot only if the node has room for it. `replicas` is a weak reference to avoid a cycle,
+/// because the replicas hold the log.
 fn limit_snapshots(log: &RaftLog, room: Arc<Room>, replicas: Weak<Replicas>) {
     log.follow_free_space(move |group| {
         let replica = replicas.upgrade().and_then(|replicas| replicas.get(group));
@@ -231,8 +231,8 @@ async fn begin_journal(
             .is_some_and(|c| c.level >= cluster::level::JOURNAL)
     };
     if states.wait_for(allows).await.is_ok() {
-        // An older version wouldn't read the journal. Flushing stores the format level, which keeps such a version from
-        // starting.
+        // An older version wouldn't read the journal. So first flush the meta group, which stores the format level and
+        // thereby keeps such a version from starting.
         cluster::flush_meta(&meta).await;
         journal.begin();
     }
@@ -244,12 +244,12 @@ enum Stopped {
     Contradicted(Conflict),
 }
 
-/// Returns hooks that abort when the log can't be written, and the receiver to which they report a replica that has
-/// stopped.
+/// Returns the hooks for the log, and a receiver. The hooks abort the process if the log can't be written, and report
+/// each stopped replica to the receiver.
 fn hooks() -> (Hooks, mpsc::UnboundedReceiver<Stopped>) {
     let (failed, stopped) = mpsc::unbounded_channel();
     let contradicted = failed.clone();
-    // When the node is stopping, the receiver may be gone.
+    // A failure to send is ignored, because the receiver may be gone when the node is stopping.
     let on_group_fatal = move |group, replica, reason: &str| {
         let reason = format!("replica {replica} of group {group} stopped: {reason}");
         let _ = failed.send(Stopped::Failed(reason));
@@ -270,8 +270,8 @@ fn hooks() -> (Hooks, mpsc::UnboundedReceiver<Stopped>) {
     (hooks, stopped)
 }
 
-/// Fails when a replica stops. After an error, the replica's state in memory can't be trusted, and a restart reads what
-/// is on disk.
+/// Returns an error when a replica stops, which stops the node. The replica's state in memory can't be trusted after an
+/// error, and a restart reloads the state from disk.
 async fn monitor_groups(
     mut stopped: mpsc::UnboundedReceiver<Stopped>,
     cells: grpc::Cells,

@@ -1,5 +1,5 @@
-//! Hashes the settings and files that must be equal on all nodes and that the cluster doesn't replicate, so that
-//! `quorate cluster status` can warn of differences.
+//! Hashes the settings and files that the cluster doesn't replicate but that must be equal on all nodes. `quorate
+//! cluster status` warns if the hashes differ.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -12,9 +12,9 @@ use quorate_runtime::next_tick;
 use xxhash_rust::xxh3::xxh3_64;
 
 const TICK: Duration = Duration::from_secs(10);
-/// Deeper directories aren't compared. This also ends a cycle of links.
+/// The maximum depth of directories that are compared. The limit also stops the walk in a cycle of symbolic links.
 const MAX_DEPTH: u32 = 4;
-/// With more entries than this, the files aren't compared.
+/// If there are more directory entries than this, the files aren't compared.
 const MAX_ENTRIES: usize = 10_000;
 const ACCESS_SETUP: &str = "whether insecure, oidc.issuer and credentials_dir let everybody in";
 
@@ -46,7 +46,8 @@ fn setup(config: &Config) -> LocalSetup {
 
     let store = format!("{:?} {:?}", config.store.url, config.backup);
     setup.insert(quorate_backup::STORE_SETUP.to_owned(), xxh3_64(store.as_bytes()));
-    // If one node needs no credentials, anybody can create a token there, and all other nodes accept that token.
+    // The settings of access are compared too. If one node needs no credentials, anybody can create a token there, and
+    // all other nodes accept that token.
     let access = [config.admits_everybody(), config.always_needs_credentials()].map(u8::from);
     setup.insert(ACCESS_SETUP.to_owned(), xxh3_64(&access));
     // Only file names are compared, not contents: target lists change all the time, and each node may have its own
@@ -63,15 +64,16 @@ fn setup(config: &Config) -> LocalSetup {
     setup
 }
 
-/// Adds the paths of the files under `folder` to `names`. What can't be read counts as missing, as it does for a scrape
-/// job.
+/// Adds the paths of the files under `folder` to `names`. A directory or an entry that can't be read counts as missing,
+/// as it does for a scrape job.
 fn add_names(folder: &Path, depth: u32, names: &mut BTreeSet<PathBuf>, entries: &mut usize) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         *entries += 1;
         if *entries > MAX_ENTRIES {
             return;
         }
-        // Kubernetes keeps a volume's files a second time, in hidden directories with a timestamp.
+        // Skip hidden entries, because Kubernetes keeps a second copy of a volume's files in hidden directories that
+        // are named by a timestamp.
         if entry.file_name().as_encoded_bytes().starts_with(b".") {
             continue;
         }

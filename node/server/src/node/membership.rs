@@ -56,7 +56,7 @@ pub(super) async fn join(
     }
     peers.note_authority(config.node_id, check_authority(config, &tls)?);
 
-    // Peers ask for this node's identity before it belongs to a cluster, so gRPC comes first.
+    // The gRPC server starts first, because peers ask for this node's identity before the node belongs to a cluster.
     let cells = grpc::Cells {
         peers: peers.clone(),
         binding: binding.clone(),
@@ -199,7 +199,7 @@ async fn refuse_removed(peers: Arc<Peers>, access: Arc<AccessControl>) {
         if let Some(member_list) = member_lists.borrow_and_update().as_ref() {
             access.set_removed_nodes(member_list.removed.clone());
         }
-        // The sender lives as long as `peers`.
+        // This can't fail, because the sender lives as long as `peers`.
         let _ = member_lists.changed().await;
     }
 }
@@ -236,8 +236,8 @@ pub(super) fn invitations(
     }
 }
 
-/// Starts the tasks that compare the state of this node's data directory with what its peers know. Until a peer agrees,
-/// nothing else is exchanged with that peer.
+/// Starts the tasks that compare the state of this node's data directory with the state that its peers remember.
+/// Nothing else is exchanged with a peer until that peer has accepted the state.
 fn probe_peers(cells: &grpc::Cells, identity: &Identity, tasks: &Tasks) {
     let peers = cells.peers.clone();
     let incarnations = cells.binding.incarnations().clone();

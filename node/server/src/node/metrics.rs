@@ -23,8 +23,8 @@ use super::running::Node;
 
 /// The maximum number of tenants with a series limit that get metrics. Those closest to their limit are chosen.
 const MAX_TENANTS: usize = 100;
-/// The maximum number of tenants without a limit that get metrics. The largest are chosen, because they show who has
-/// filled a node.
+/// The maximum number of tenants without a series limit that get metrics. The largest tenants are chosen, so that the
+/// metrics show who has filled a node.
 const MAX_UNLIMITED_TENANTS: usize = 20;
 
 /// Reads the metrics of a node. Once the node has been dropped, they are empty.
@@ -402,7 +402,7 @@ impl ExtraMetrics {
 
 fn group_metrics(node: &Node, group: &Group) -> GroupMetrics {
     let status = group.status();
-    // Raft keeps naming the last leader after the majority is gone.
+    // Report no leader if the quorum is lost. Raft itself keeps naming the last leader in that case.
     let leader = status.leader.filter(|_| group.quorum_lost().is_none());
     let leader_node = leader.and_then(|leader| {
         let known = node.groups.view.get()?.node_of(group.group(), leader);
@@ -415,7 +415,8 @@ fn group_metrics(node: &Node, group: &Group) -> GroupMetrics {
         leads: leader == Some(group.replica()),
         last_log_index: status.last_log.unwrap_or(0),
         committed_index: status.committed.map_or(0, |p| p.index),
-        // A replica that is joining or has left may have no contact with a leader although its group works.
+        // Only the node's active replica reports a lost quorum. A replica that is joining or has left may have no
+        // contact with a leader although its group works.
         quorum_lost: group.quorum_lost().is_some() && node.groups.replicas.get(group.group()).is_some(),
         applied_index: status.applied.map_or(0, |p| p.index),
         purged_index: status.purged.map_or(0, |p| p.index),

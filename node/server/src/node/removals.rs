@@ -47,7 +47,7 @@ pub(super) async fn report_removals(peers: Arc<Peers>, metrics: Arc<Metrics>) {
             }
             is_recent
         });
-        // The sender lives as long as `peers`.
+        // The result is ignored. The channel can't close, because the sender lives as long as `peers`.
         let _ = tokio::time::timeout(REPORTED_FOR / 10, member_lists.changed()).await;
     }
 }

@@ -1,4 +1,5 @@
-//! Renews the certificate that this node got by joining, by asking a member that has `authority_dir`.
+//! Renews the certificate that this node got when it joined. The new certificate comes from a member that has
+//! `authority_dir`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,7 +62,7 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
     }
 }
 
-/// Asks the members that can sign, in turn.
+/// Asks each member that can sign certificates, one after another.
 async fn renew(tls: &Arc<Tls>, peers: &Peers, certificate: Vec<u8>) -> anyhow::Result<()> {
     let mut signers = peers.nodes();
     signers.retain(|node| peers.has_authority(node.id) && peers.reachable(node.id));

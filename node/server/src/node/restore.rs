@@ -19,7 +19,7 @@ use crate::{bootstrap, settings};
 
 /// What a node knows of its restore before it opens its database.
 pub(super) struct Prepared {
-    /// The backup to restore. `None` unless the node is empty and is to restore one.
+    /// The backup to restore. It is `None` unless the node is empty and is configured to restore a backup.
     restore: Option<Restore>,
     shards: AskedShards,
 }
@@ -121,7 +121,7 @@ fn check_space(config: &Config, restore: &Restore) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fails if `restore_at` names another backup than the one that this node was restored from.
+/// Fails if `restore_at` names a different backup from the one that this node was restored from.
 pub(super) fn check_backup(config: &Config, meta: &MetaReplica) -> anyhow::Result<()> {
     let restored = meta
         .machine
@@ -135,8 +135,8 @@ pub(super) fn check_backup(config: &Config, meta: &MetaReplica) -> anyhow::Resul
     }
 }
 
-/// Spawns checks that stop this node if the bootstrapping node has restored another backup, or another number of
-/// shards, than this node asks for.
+/// Spawns checks that stop this node if the bootstrapping node has restored a different backup, or a different number
+/// of shards, from what this node is configured for.
 pub(super) fn spawn_checks(
     config: &Config,
     prepared: &Prepared,
@@ -159,7 +159,8 @@ pub(super) fn spawn_checks(
     });
 }
 
-/// Waits for the state of the new cluster, and fails if its bootstrapping node has taken another backup than `chosen`.
+/// Waits for the state of the new cluster, and fails if the bootstrapping node has restored a backup other than
+/// `chosen`.
 fn check_restored_backup(
     chosen: &Restore,
     mut states: watch::Receiver<Arc<MetaState>>,
@@ -181,8 +182,9 @@ fn check_restored_backup(
     }
 }
 
-/// Waits for the state of the cluster, and fails if it was restored with a different number of shards than this node
-/// asks for. Once the restored cluster has been resumed, `shards` has no effect, as in any running cluster.
+/// Waits for the state of the cluster, and fails if the cluster was restored with a different number of shards from
+/// what this node is configured for. After the restored cluster has been resumed, the setting `shards` has no effect,
+/// as in any running cluster.
 async fn check_shards(asked: AskedShards, mut states: watch::Receiver<Arc<MetaState>>) -> anyhow::Result<()> {
     let state = states.wait_for(|state| state.cluster.is_some()).await?;
     let restored = state.cluster.as_ref().and_then(unresumed_shards);

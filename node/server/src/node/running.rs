@@ -227,7 +227,8 @@ impl Core for Node {
     fn close(&self) -> BoxFuture<'_, Result<(), String>> {
         async move {
             self.groups.log.shutdown().await;
-            // RocksDB's threads must not outlive its statics: the process exits soon after this.
+            // Stop RocksDB's background threads. The process exits soon after this, and they must not outlive RocksDB's
+            // static variables.
             let db = self.groups.db.clone();
             let stopped = tokio::task::spawn_blocking(move || db.cancel_all_background_work(true)).await;
             stopped.map_err(|e| e.to_string())

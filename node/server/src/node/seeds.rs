@@ -1,5 +1,5 @@
-//! Looks for missing members at the addresses in the setting `join`. If the addresses of all members have changed,
-//! these are a node's only way to find them.
+//! Looks for missing members at the addresses in the setting `join`. If the addresses of all members have changed, this
+//! setting is a node's only way to find the members.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(super) async fn probe_seeds(
 }
 
 async fn ask(seed: &str, dialer: &JoinDialer, peer_discovery: &PeerDiscovery) {
-    // Nothing proves the id in this response. Peer discovery verifies it afterwards.
+    // The node id in this response is unauthenticated. Peer discovery verifies it afterwards.
     let introduction = async {
         let channel = connect_to_join(dialer.clone(), seed).await?;
         let response = JoinClient::new(channel)

@@ -21,7 +21,7 @@ pub struct Start {
     pub origins: BTreeMap<String, Origin>,
     /// The gRPC port, which is bound already. The core serves its gRPC services on it.
     pub grpc: GrpcPort,
-    /// Where HTTP is served, with the port that was taken if 0 was configured.
+    /// The address at which HTTP is served. If port 0 was configured, this has the port that was actually bound.
     pub http_address: SocketAddr,
     /// Where `grpc` listens.
     pub grpc_address: SocketAddr,
@@ -31,21 +31,21 @@ pub struct Start {
     pub tasks: Tasks,
     /// Access control. The core keeps its tokens up to date.
     pub access: Arc<AccessControl>,
-    /// Where the core says what it waits for while it starts.
+    /// The core reports here what it is waiting for while it starts.
     pub readiness: Arc<Readiness>,
 }
 
 /// A running database, as the process sees it.
 ///
-/// The shutdown calls its phases once each, in the order in which they are declared here. Each has a time limit, at
-/// which its future is dropped and the next phase begins. No phase is needed for safety: what was acknowledged survives
-/// a kill at any point.
+/// The shutdown calls each phase method once, in the order in which they are declared here. Each phase has a time
+/// limit, at which its future is dropped and the next phase begins. No phase is needed for safety: acknowledged data
+/// survives a kill at any point.
 pub trait Core: Send + Sync {
     /// Returns the APIs that the frontends call.
     fn apis(&self) -> Apis;
 
-    /// Refuses new client requests on gRPC with `shutting_down` and waits until the running ones are answered. Peers'
-    /// traffic continues, forwarded writes included, because this node may still lead.
+    /// Refuses new client requests on gRPC with `shutting_down`, and waits until the running requests are answered.
+    /// Traffic from peers continues, including forwarded writes, because this node may still lead groups.
     fn stop_taking(&self) -> BoxFuture<'_, ()>;
 
     /// Hands the leadership of every group that this node leads to a caught-up peer.

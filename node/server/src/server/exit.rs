@@ -29,7 +29,7 @@ pub(super) fn final_error(failure: &anyhow::Error) -> anyhow::Error {
     }
 }
 
-/// Returns the cause of `failure` if it is that this node was removed from its cluster.
+/// If `failure` occurred because this node was removed from its cluster, returns the underlying error.
 pub(super) fn removal(failure: &anyhow::Error) -> Option<&IdentityError> {
     let cause = match failure.downcast_ref() {
         Some(StartError::Directory(cause)) => Some(cause),
@@ -47,8 +47,8 @@ pub fn exit_status(error: &anyhow::Error) -> u8 {
     }
 }
 
-/// Replaces this process by a new one with the same arguments. For the data on disk, that is the same as a crash. The
-/// process id stays the same, so the restart needs no service manager, and a service manager doesn't notice it.
+/// Replaces this process by a new process with the same arguments. For the data on disk, this is the same as a crash.
+/// The process id stays the same, so the restart works without a service manager, and goes unnoticed if there is one.
 pub fn restart() {
     // After an upgrade has replaced the program's file, `current_exe` may name a path that doesn't exist.
     let program = std::env::current_exe().ok().filter(|program| program.exists());

@@ -1,7 +1,8 @@
-//! Joins a running cluster, before anything else starts: the rest of the server needs the node's id and certificate.
+//! Joins a running cluster. This happens before anything else starts, because the rest of the server needs the node's
+//! id and certificate.
 //!
-//! The node may be killed at any step. It stores its nonce and its key before the first request, the cluster gives the
-//! same request the same response, and the identity is written last.
+//! It is safe to kill the node at any step. The node stores its nonce and its key before the first request, the cluster
+//! answers a repeated request with the same response, and the identity is written last.
 
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ enum Credential {
     Certificate(NodeCertificate),
 }
 
-/// Why an address hasn't admitted the node.
+/// Why the server at an address hasn't admitted the node.
 enum Failure {
     /// No address will admit the node until the operator changes something.
     Refused(anyhow::Error),
@@ -95,8 +96,8 @@ pub(super) async fn node_id(config: &Config) -> anyhow::Result<u64> {
     Ok(node_id)
 }
 
-/// Returns how many members the data directory knows of, or 0 if that can't be read. The start reports such errors
-/// later.
+/// Returns how many members the data directory knows of, or 0 if the directory can't be read. A later step of the start
+/// reports that error.
 pub(super) fn members(config: &Config) -> u64 {
     let read = || {
         let identity = Identity::read(&config.data_dir, config.node_id).ok()??;
@@ -220,7 +221,8 @@ async fn ask(
 /// Asks the server at `address` who it is, without verifying the answer.
 async fn introduction(address: &str) -> Result<GetAuthoritiesResponse, Failure> {
     let mut client = client(JoinDialer::unverified().map_err(Failure::Refused)?, address).await?;
-    // Whoever responds isn't verified, so its refusal must not keep the node from asking the other addresses.
+    // The responding server is unauthenticated, so a refusal from it must not keep the node from asking the other
+    // addresses.
     match client
         .get_authorities(GetAuthoritiesRequest {})
         .await
@@ -232,8 +234,8 @@ async fn introduction(address: &str) -> Result<GetAuthoritiesResponse, Failure> 
     }
 }
 
-/// Returns a dialer that connects to the server only if it is who it claims to be, and belongs to the cluster of the
-/// credential.
+/// Returns a dialer that connects only if the server proves the identity that it has claimed, and belongs to the
+/// credential's cluster.
 fn verifying(credential: &Credential, server: GetAuthoritiesResponse) -> anyhow::Result<JoinDialer> {
     match credential {
         Credential::Token(token) => {

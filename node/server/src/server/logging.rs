@@ -22,13 +22,13 @@ use super::targets;
 use crate::own_logs;
 use crate::own_spans::Collector;
 
-/// How long a line waits for a reader that is behind. It is shorter than an election timeout, because a node that
-/// blocks for longer would cause an election.
+/// How long the write of a line waits for a reader that is behind. It is shorter than an election timeout, because a
+/// node that blocks for longer would cause an election.
 const READER_TIMEOUT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 100_000_000,
 };
-/// A pipe that has room takes this many bytes without waiting (`PIPE_BUF`).
+/// The number of bytes that can be written without blocking to a pipe that is ready for writing (`PIPE_BUF`).
 const PIECE_BYTES: usize = 4_096;
 
 /// Sets up logging for the whole process.
@@ -66,10 +66,10 @@ pub(super) fn init(config: &Config) -> anyhow::Result<()> {
 
 /// Lines that could not be written.
 static LOST: LazyLock<Counter> = LazyLock::new(Counter::default);
-/// Whether the last line was lost. If so, the next one doesn't wait for the reader.
+/// Whether the last line was lost. If so, the next line doesn't wait for the reader.
 static LAST_WAS_LOST: AtomicBool = AtomicBool::new(false);
 
-/// Counts the lines that are lost.
+/// Registers the counter of lost lines.
 pub(super) fn register(metrics: &Metrics) {
     metrics.register(|registry| {
         let help = "Log lines that were dropped because standard error was not being read";
@@ -132,7 +132,7 @@ mod tests {
         let mut log = Log(writer);
         let line = [b'x'; 1_000];
         let started = Instant::now();
-        // A pipe holds 64 KiB.
+        // Write more than the 64 KiB that a pipe holds.
         for _ in 0..1_000 {
             log.write_all(&line).unwrap();
         }

@@ -94,11 +94,11 @@ fn follow_credentials(
     Ok(())
 }
 
-/// Runs a node until a signal or a failure, then stops it in order. `start` creates the core. While it does, the HTTP
-/// port responds that the node is starting.
+/// Runs a node until a signal or a failure, then shuts it down in order. `start` creates the core. While `start` runs,
+/// the HTTP port responds that the node is starting.
 ///
 /// # Errors
-/// What kept the node from starting, made it stop, or did not finish in time when it stopped.
+/// If the node couldn't start, if a failure stopped it, or if a phase of the shutdown did not finish in time.
 pub async fn run<F>(loaded: Loaded, start: impl FnOnce(Start) -> F) -> anyhow::Result<()>
 where
     F: Future<Output = anyhow::Result<Arc<dyn Core>>>,
@@ -110,7 +110,7 @@ where
     let mut signals = Signals::install().context("can't listen to signals")?;
     let provider = Provider::open(&config)?;
     quorate_operator::check_objects_file(&config)?;
-    // The ports come first, so that a node never joins with an address that it can't have.
+    // The ports are bound first, so that a node never joins with an address that it can't bind.
     let mut listeners = Listeners::bind(&config).await?;
     quorate_backup::recovery::adopt_origin(&config.data_dir)?;
     let node_id = tokio::select! {
@@ -203,8 +203,8 @@ fn log_warnings(warnings: &[Diagnostic]) {
 /// Reads the certificates. `origin` is where `certificates_dir` was set.
 fn open_tls(config: &Config, origin: Option<&Origin>) -> anyhow::Result<Tls> {
     match origin {
-        // The client commands read the same variable, so an administrator's shell can override the configuration file
-        // by accident.
+        // Name the environment variable in the error. The client commands read the same variable, so an administrator's
+        // shell can override the configuration file by accident.
         Some(Origin::Environment(name)) => {
             Tls::open(config).with_context(|| format!("the variable {name} sets certificates_dir"))
         }

@@ -1,5 +1,5 @@
-//! Makes a panic anywhere end the process. A panicking task may leave a step half done, so the state in memory can't be
-//! trusted afterwards. The state on disk can.
+//! Makes a panic anywhere end the process. A panicking task may leave a step half done, so only the state on disk can
+//! be trusted afterwards, and not the state in memory.
 
 use std::backtrace::Backtrace;
 use std::io::Write as _;
@@ -45,7 +45,7 @@ fn without_sliced_text(message: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    /// The test runs itself again, as a process that aborts.
+    /// The test runs itself again in a child process, which aborts.
     #[test]
     fn a_panic_says_where_but_quotes_no_secret() {
         if let Ok(start) = std::env::var("SLICE_FROM") {

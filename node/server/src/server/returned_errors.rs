@@ -20,8 +20,9 @@ impl<S: Subscriber> Layer<S> for HideReturnedErrors {
             // A refused membership change only means that the leader has just changed. The reconciler warns if changes
             // keep failing.
             "openraft::raft::api::management" => false,
-            // A call to a stopped group is normal while a node stops, and a group that stops by itself logs its reason
-            // under another target. A running group that doesn't answer has a bug, which nothing else reports.
+            // Keep only the error about a running group that doesn't answer: that is a bug, and nothing else reports
+            // it. A call to a stopped group is normal while a node stops, and a group that stops by itself logs its
+            // reason under another target.
             "openraft::raft::raft_inner" => mentions(event, "while RaftCore is running"),
             _ => true,
         }

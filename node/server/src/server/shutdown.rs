@@ -14,7 +14,7 @@ use super::tasks::Tasks;
 /// How often the log says what a phase waits for.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The percentage of the remaining time that each phase may use. Later phases always keep some.
+/// The percentage of the remaining time that each phase may use. Some time is always left for the later phases.
 const STOP_TAKING_PERCENT: u32 = 40;
 const HAND_OVER_PERCENT: u32 = 40;
 const FLUSH_PERCENT: u32 = 60;
@@ -47,7 +47,7 @@ impl Shutdown {
         http_stop: CancellationToken,
         http: JoinHandle<()>,
     ) {
-        // Not ready from here on.
+        // From here on, the node reports that it isn't ready.
         backend.stop();
         let core_pending = || core.map(Core::still_pending).unwrap_or_default();
         let taking = async {

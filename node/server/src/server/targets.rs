@@ -64,7 +64,7 @@ const CRATES: &[&str] = &[
     "quorate_write",
 ];
 
-/// Log targets of released versions, and where their code is now.
+/// The log targets of released versions, each with the target that its code has now.
 const MOVED: &[(&str, &str)] = &[
     ("quorate_node::api", "quorate_api"),
     ("quorate_node::cli", "quorate_cli"),
@@ -126,9 +126,11 @@ const MOVED: &[(&str, &str)] = &[
     ("quorate_watch", "quorate_ruler"),
 ];
 
-/// Adds directives to a filter: `quorate_node` stands for the whole server, and an old target for its new one.
+/// Adds directives to a filter, so that `quorate_node` stands for the whole server, and an old target stands for the
+/// target that replaced it.
 ///
-/// The last directive for a target wins, so the more specific ones come later, and the filter itself comes last.
+/// The last directive for a target wins. So the more specific directives come later, and the original filter comes
+/// last.
 pub(super) fn of_all_crates(filter: &str) -> String {
     let directives = || filter.split(',').map(str::trim);
     let mut all = Vec::new();
@@ -207,7 +209,7 @@ mod tests {
         assert_eq!(of_all_crates("info,rocksdb=debug"), "info,rocksdb=debug");
         let all = of_all_crates("info,quorate_node=debug,quorate_http=warn");
         assert!(all.starts_with("quorate_access=debug,") && all.contains(",quorate_write=debug,"));
-        // The last one counts.
+        // The last directive for a target wins.
         assert!(
             all.ends_with("info,quorate_node=debug,quorate_http=warn"),
             "{all}"

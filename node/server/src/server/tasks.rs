@@ -1,5 +1,5 @@
-//! The tasks that run in the background, by name. If a task ends too early, the node notices; if a shutdown hangs,
-//! it names the tasks that still run.
+//! Runs the named background tasks. The node notices if a task ends too early. If a shutdown hangs, the log names the
+//! tasks that are still running.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -68,8 +68,8 @@ impl Tasks {
         self.spawn_boxed(name.into(), kind, Box::pin(work));
     }
 
-    /// Spawns a boxed task. The runtime's code for a task is compiled for each type of future, so boxing gives all
-    /// tasks the same type.
+    /// Spawns a boxed task. The runtime's code for a task is compiled once for each type of future. Boxing gives all
+    /// tasks the same type, so that code is compiled only once.
     fn spawn_boxed(&self, name: String, kind: Kind, work: BoxFuture<'static, anyhow::Result<()>>) {
         let mut task = Task {
             shared: self.shared.clone(),

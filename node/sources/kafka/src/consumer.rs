@@ -99,7 +99,7 @@ async fn read_owned(shared: &Arc<Shared>, ownership: &Ownership) {
                 AbortOnDropHandle::new(tokio::spawn(partition.run())),
             );
         }
-        // Both senders outlive this loop.
+        // Neither channel can close, because both senders outlive this loop.
         tokio::select! {
             _ = owners.changed() => {}
             _ = known.changed() => {}

@@ -1,8 +1,8 @@
 //! Reads samples, spans and log lines from topics of Kafka.
 //!
 //! `Ownership` assigns each partition to one node, which reads it. The partition's offset is a replicated document, and
-//! moves only past samples that are stored. A message that is read again gives the same samples, which changes nothing.
-//! So no consumer group is needed, and the client needs only seven kinds of request.
+//! advances only past samples that are stored. Reading a message again is idempotent, because it gives the same
+//! samples. So no consumer group is needed, and the client needs only seven kinds of request.
 
 mod client;
 mod consumer;

@@ -1,8 +1,9 @@
 //! Decodes and stores messages with log lines.
 //!
-//! A message often has only one line, so a request holds many messages. Which ones it holds differs after a retry or a
-//! takeover, so the store can't recognize a repeated request. Instead, a message always gives the same lines, which no
-//! other message gives. If a message may be stored already, only its missing lines are added (KFK-4).
+//! A message often has only one line, so a write request holds many messages. After a retry or a takeover, the messages
+//! may be grouped into requests differently, so the store can't recognize a repeated request. Instead, a message always
+//! decodes to the same lines, and no other message decodes to those lines. If a message may be stored already, only its
+//! missing lines are added (KFK-4).
 
 use std::collections::HashSet;
 
@@ -42,8 +43,9 @@ impl Signal for Lines<'_> {
     const MAX_MESSAGES: usize = 8_192;
 
     fn decode(&self, offset: i64, time_ms: i64, value: &[u8]) -> Result<(DecodedLines, usize), ApiError> {
-        // Use the node's clock only if the message has no valid time, because with that clock a message that is read
-        // again gives new lines. The upper bound keeps the time in nanoseconds within an `i64`.
+        // Use the node's clock only if the message has no valid time. With the node's clock, a message that is read
+        // again gives lines with new timestamps, which are stored a second time. The upper bound keeps the time in
+        // nanoseconds within an `i64`.
         let is_valid = (1..9_000_000_000_000).contains(&time_ms);
         let now_ms = if is_valid { time_ms } else { self.now_ms };
         let offset = offset.to_string();

@@ -1,5 +1,5 @@
-//! Requests metadata from the brokers, on every node. It finds the partitions and their leaders, and whether this node can
-//! reach them, even while it owns none.
+//! Requests metadata from the brokers, on every node. The monitor finds the partitions and their leaders, and checks
+//! whether this node can reach the leaders, even while the node owns no partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,18 +26,18 @@ use crate::topology::{Report, Topic};
 /// How often each broker is asked. All nodes ask at the same times, so they notice a dead broker together.
 const REFRESH: Duration = Duration::from_secs(2);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(4));
-/// A broker that hasn't responded for this long is unreachable. Handing this node's partitions over to another node
-/// then takes four seconds more.
+/// A broker that hasn't responded for this long counts as unreachable. Handing this node's partitions over to another
+/// node then takes another four seconds.
 const UNREACHABLE_AFTER: Duration = Duration::from_millis(3_500);
 /// The memory budget for metadata. It is separate, so that a node which is busy with writes doesn't mistake the brokers
 /// for unreachable.
 const MAX_METADATA_BYTES: u64 = 64 << 20;
 
-/// The topics that a broker has denied this node access to, as indexes into the configuration.
+/// The topics to which a broker has denied this node access, as indexes into the configuration.
 ///
-/// The monitor probes each of them with a fetch, even while the node owns none of its partitions, and removes it once a
-/// broker allows the fetch. Other topics are not probed, because fetches count against a quota, and throttling would
-/// delay the metadata.
+/// The monitor probes each of these topics with a fetch, even while the node owns none of the topic's partitions. It
+/// removes a topic from the set when a broker allows the fetch. Other topics are not probed, because fetches count
+/// against a quota, and throttling would delay the metadata.
 pub(crate) type DeniedTopics = Arc<Mutex<BTreeSet<usize>>>;
 
 /// What the task of a broker reports.
@@ -48,7 +48,8 @@ enum Event {
 }
 
 struct Broker {
-    /// For each topic, the last response or why there is none. It is `None` before the first attempt has ended.
+    /// For each topic, the last response, or the reason why there is no response. An item is `None` until the first
+    /// attempt has ended.
     layouts: Vec<Option<Result<Layout, String>>>,
     added: Instant,
     responded: Option<Instant>,
@@ -133,7 +134,7 @@ impl Monitor<'_> {
         self.choose_brokers();
     }
 
-    /// Returns the brokers' reports on a topic, those of the configured brokers first.
+    /// Returns the brokers' reports on a topic. The reports of the configured brokers come first.
     fn reports(&self, position: usize) -> Vec<Report<'_>> {
         let reports = self.brokers.iter().filter_map(|(address, broker)| {
             Some(Report {
@@ -154,8 +155,8 @@ impl Monitor<'_> {
         addresses.into_iter().cloned().collect()
     }
 
-    /// Chooses the brokers to poll: the configured ones, and some of those that they name. The configured ones alone
-    /// might all be stale.
+    /// Chooses the brokers to poll: the configured brokers, and some of the brokers that their metadata lists. The
+    /// configured brokers alone aren't enough, because they might all have stale metadata.
     fn choose_brokers(&mut self) {
         let bootstrap = &self.config.kafka.brokers.0;
         let leaders = self.leaders();
@@ -191,9 +192,11 @@ impl Monitor<'_> {
         }
     }
 
-    /// Returns this node's failure score (KFK-3): 3 if no broker is reachable, and otherwise 1 if some leader is
-    /// unreachable, plus 1 if some topic is denied. The number of unreachable leaders isn't used, because a node that
-    /// starts during an outage knows none, and would seem better than the others.
+    /// Returns this node's failure score (KFK-3). The score is 3 if no broker is reachable. Otherwise, an unreachable
+    /// leader adds 1, and a denied topic adds 1.
+    ///
+    /// The score doesn't grow with the number of unreachable leaders. A node that starts during an outage knows no
+    /// leaders, and would otherwise seem healthier than the other nodes.
     fn failures(&self) -> u32 {
         let is_recent = |time: Instant| time.elapsed() < UNREACHABLE_AFTER;
         if !self
@@ -290,7 +293,7 @@ impl Poller {
     }
 
     async fn send(&self, event: Event) {
-        // The receiver lives longer than this task.
+        // This can't fail, because the receiver lives longer than this task.
         let _ = self.events.send((self.address.clone(), event)).await;
     }
 }

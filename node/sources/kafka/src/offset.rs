@@ -12,17 +12,17 @@ const VERSION: u8 = 1;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Offset {
-    /// The id of the Kafka cluster. An offset means nothing in another one.
+    /// The id of the Kafka cluster. An offset means nothing in another cluster.
     pub cluster_id: String,
     pub generation: u32,
     /// All messages before this offset are stored, or were refused permanently.
     pub next: i64,
-    /// The leader epoch of the last message that was read, at `next - 1`. If Kafka has a message with a higher epoch at
-    /// that offset, it has replaced the one that was read.
+    /// The leader epoch of the last message that was read, at `next - 1`. If Kafka now has a message with a higher
+    /// epoch at that offset, the message that was read has been replaced.
     pub epoch: Option<i32>,
     pub topic_id: Option<TopicId>,
-    /// In a topic with lines, a random number that identifies the reader that last took the partition. It makes each
-    /// takeover change the document, so that the former reader notices it (KFK-4).
+    /// A random number that identifies the reader that last took the partition. It is used only in topics with lines.
+    /// Because of this number, each takeover changes the document, so the former reader notices the takeover (KFK-4).
     pub reader: Option<u64>,
 }
 
@@ -47,8 +47,8 @@ impl Offset {
         })
     }
 
-    /// Encodes the offset. The epoch, the topic id and the reader come last, so that releases that don't know them
-    /// ignore them.
+    /// Encodes the offset. The epoch, the topic id and the reader come last, so that older releases ignore these
+    /// fields.
     pub(crate) fn encode(&self) -> io::Result<DocumentBody> {
         let fields = (&self.cluster_id, self.generation, self.next);
         let bytes = match ((self.epoch, self.topic_id), self.reader) {

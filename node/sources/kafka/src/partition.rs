@@ -100,7 +100,7 @@ impl Partition {
         }
     }
 
-    /// Reads until it is dropped, which is safe at any point.
+    /// Reads the partition until the future is dropped, which is safe at any point.
     pub(crate) async fn run(mut self) {
         let mut topics = self.shared.topics.subscribe();
         let index = self.topic_index;
@@ -181,7 +181,8 @@ impl Partition {
             }
             self.retries.reset();
             *has_fetched = true;
-            // Messages that weren't stored are fetched again after the pause, so they take no memory here meanwhile.
+            // Messages that weren't stored are fetched again after the pause, so that they take no memory during the
+            // pause.
             if let Err(error) = stored {
                 self.shared
                     .metrics
@@ -191,8 +192,8 @@ impl Partition {
         }
     }
 
-    /// Fetches and stores once. After an error in the inner `Result`, the connection can still be used. After one in
-    /// the outer `Result`, it can't.
+    /// Fetches and stores once. If the inner `Result` is an error, the connection can still be used. If the outer
+    /// `Result` is an error, the connection must be closed.
     async fn read_once(&mut self, log: &mut Log) -> io::Result<io::Result<()>> {
         let pause = self.repeats.pause(Instant::now());
         if !pause.is_zero() {
@@ -219,13 +220,13 @@ impl Partition {
             Fetched::OutOfRange => position::bring_into_range(log, &self.offset).await?,
         };
         self.reset(reset).await?;
-        // A broker that refuses every offset must not be asked without a pause.
+        // Pause, so that a broker that refuses every offset isn't asked in a busy loop.
         sleep(PAUSE).await;
         Ok(Ok(()))
     }
 
-    /// Moves the offset, if `reset` asks for that. The new offset is committed at once, because the next reader may not
-    /// see the reason for it.
+    /// Moves the offset, if `reset` is given. The new offset is committed at once, because the next reader may be
+    /// unable to detect why the offset had to move.
     async fn reset(&mut self, reset: Option<Reset>) -> io::Result<()> {
         let Some(Reset { cause, next }) = reset else {
             return Ok(());
@@ -234,7 +235,7 @@ impl Partition {
         let metrics = &self.shared.metrics;
         let former = std::mem::replace(&mut self.offset.next, next);
         match cause {
-            // The epoch stays: no message before the new offset has a higher one.
+            // The offset keeps its epoch, because no message before the new offset has a higher epoch.
             Cause::Truncated => metrics.truncations.add(&self.topic.name, 1),
             Cause::Expired | Cause::Recreated => {
                 self.offset.epoch = None;
@@ -306,7 +307,8 @@ impl Partition {
             .map_err(io::Error::other)?
         {
             DocumentOutcome::Stored(revision) => Some(revision),
-            // Another node has read the partition too, during a takeover.
+            // A conflict means that another node has read the partition too, during a takeover. The document has to be
+            // read again.
             DocumentOutcome::Conflict(_) => None,
             DocumentOutcome::Full(why) => return Err(io::Error::other(why)),
         };
@@ -416,7 +418,8 @@ impl Partition {
         if !only_missing {
             caller.deadline = caller.deadline.min(Instant::now() + UNCHECKED_WRITE);
         }
-        // A node that was paused or cut off may not know yet that another one stores these messages.
+        // Check the latest document, because a node that was paused or cut off may not know yet that another node has
+        // taken the partition over.
         let documents = shared.documents.latest().await.map_err(io::Error::other)?;
         let document = documents.get(
             DocumentKind::KafkaOffset,

@@ -1,11 +1,11 @@
-//! Messages with spans or lines, between their fetch and their store.
+//! Messages with spans or lines that have been fetched but not stored yet.
 
 use quorate_api::{ApiError, BytesInFlight, Caller};
 
 use crate::client::RecordReader;
 use crate::messages::{Tally, encoding_of};
 
-/// No further message is added once the decoded ones take this much memory.
+/// No further message is added when the decoded messages take this much memory.
 pub(crate) const FULL_BYTES: usize = 4 << 20;
 
 /// What differs between spans and lines.
@@ -33,7 +33,7 @@ pub(crate) trait Signal: Sync {
 
 struct MessageStart {
     offset: i64,
-    /// Counts the messages before this one.
+    /// The counts of the messages before this one.
     before: Tally,
 }
 
@@ -49,9 +49,9 @@ pub(crate) struct Pending<'a, S: Signal> {
     first_rejection: Option<(i64, String)>,
 }
 
-/// How far the messages are stored without a gap.
+/// The outcome of storing messages: the point up to which they are stored without a gap.
 pub(crate) struct Stored {
-    /// Counts the messages before `failure`.
+    /// The counts of the messages before `failure`.
     pub tally: Tally,
     pub first_rejection: Option<String>,
     /// The offset of the first message that is not stored, with the error. Reading must resume there.

@@ -1,4 +1,4 @@
-//! Finds where reading continues when a leader's log is no longer the one that was read (KFK-2).
+//! Finds the offset at which to continue reading if the leader's log has diverged from the log that was read (KFK-2).
 
 use std::io;
 
@@ -14,7 +14,7 @@ use crate::topology::Route;
 pub(crate) enum Cause {
     /// The next message is older than the log's beginning.
     Expired,
-    /// The log has lost messages that were read, and new ones reuse their offsets.
+    /// The log has lost messages that were read, and new messages reuse their offsets.
     Truncated,
     /// The topic was deleted and created again.
     Recreated,
@@ -86,8 +86,8 @@ pub(crate) async fn find_truncation(log: &mut Log, offset: &Offset) -> io::Resul
 /// Finds the offset to use after the leader has refused this one as out of range.
 pub(crate) async fn bring_into_range(log: &mut Log, offset: &Offset) -> io::Result<Option<Reset>> {
     let earliest = log.offset(KafkaStart::Earliest).await?;
-    // Releases before 0.7 store no epoch. Without one, resuming at the end would skip what was appended since the log
-    // was truncated.
+    // Releases before 0.7 store no epoch. Without an epoch, resuming at the end would skip the messages that were
+    // appended since the log was truncated.
     let lacks_epoch = offset.epoch.is_none() && log.leader_epoch.is_some();
     if offset.next < earliest || lacks_epoch || mutant!("truncated_log_read_from_start") {
         return Ok(Some(Reset {
@@ -112,8 +112,8 @@ async fn common_end(log: &mut Log, epoch: Option<i32>, end: i64) -> io::Result<i
     {
         return Ok(end_of_epoch.min(end));
     }
-    // Older brokers can't be asked, but each batch has its epoch, and epochs only grow. The search goes back in growing steps,
-    // because usually little or nothing is lost.
+    // Older brokers don't support that request, so search for the offset: each batch has its epoch, and epochs only
+    // grow. The search goes back in growing steps, because usually little or nothing is lost.
     let mut low = 0_i64;
     let mut high = end;
     let mut step = 1_i64;

@@ -12,11 +12,11 @@ const SETTLING: Duration = Duration::from_secs(1);
 /// Tracks which messages an earlier write, by this reader or by another, may have stored already.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Repeats {
-    /// No message from this offset on is stored.
+    /// No message at or after this offset has been stored.
     end: i64,
     /// Whether `end` has to be taken from the next fetch.
     is_end_unknown: bool,
-    /// Until this time an earlier write may still add lines, which a search for stored ones would miss.
+    /// Until this time, an earlier write may still add lines, so a search for stored lines could miss them.
     unsettled_until: Option<Instant>,
 }
 
@@ -49,8 +49,8 @@ impl Repeats {
         offset < self.end
     }
 
-    /// Records that a write of the messages before `end` begins. Call it before the write, because the write may be
-    /// dropped at any point.
+    /// Records that a write of the messages before `end` begins. Call this before the write, because the write's future
+    /// may be dropped at any point.
     pub(crate) fn writing(&mut self, end: i64, now: Instant) {
         self.end = self.end.max(end);
         self.unsettled_until = Some(now + UNCHECKED_WRITE + SETTLING);

@@ -1,5 +1,5 @@
 //! Merges what several brokers report about a topic. A broker that is cut off from the controller keeps reporting old
-//! leaders, so the highest leader epoch counts (KFK-2).
+//! leaders, so the report with the highest leader epoch wins (KFK-2).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub(crate) struct Report<'a> {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Topic {
     pub layout: Layout,
-    /// Whether all brokers have reported, so that none can know a higher leader epoch.
+    /// Whether all brokers have reported, so that no broker can know a higher leader epoch.
     pub is_confirmed: bool,
 }
 
@@ -96,7 +96,8 @@ impl Topic {
     }
 }
 
-/// Returns for each partition the leader with the highest epoch, or without epochs the one that most brokers name.
+/// Returns the leader of each partition: the leader with the highest epoch or, if there are no epochs, the leader that
+/// most brokers name.
 fn newest_leaders(reports: &[Report<'_>]) -> BTreeMap<i32, Leader> {
     let mut named = BTreeMap::<i32, Vec<&Leader>>::new();
     for (partition, leader) in reports.iter().flat_map(|report| &report.layout.leaders) {

@@ -18,7 +18,7 @@ pub(crate) enum Condition {
     Ordinary,
     /// A Node that is not ready.
     NotReady(Intent),
-    /// A pod that a drain leaves on its Node: one of a DaemonSet, a static one, or one that has ended.
+    /// A pod that a drain leaves on its Node: a pod of a DaemonSet, a static pod, or a pod that has ended.
     StaysInDrain,
     /// A pod that its ReplicaSet or Job replaces without waiting for its Node.
     Replaceable,

@@ -11,7 +11,7 @@ use serde_json::Value;
 use tokio::sync::{Mutex, mpsc};
 use tokio_util::task::AbortOnDropHandle;
 
-/// The time from one failed read or copy to the next.
+/// The pause before a failed read or copy is retried.
 pub(crate) const RETRY: Duration = Duration::from_secs(5);
 
 /// Why the API server gave no objects.
@@ -70,8 +70,8 @@ impl Connection {
         AbortOnDropHandle::new(tokio::spawn(reflector.run(connect, convert)))
     }
 
-    /// Returns a client with the server and the login that are configured now. The same `Arc` is returned until they
-    /// change.
+    /// Returns a client for the server and the login that are configured now. The same `Arc` is returned until that
+    /// configuration changes.
     pub(crate) async fn api(&self) -> Result<Arc<Api>, RequestError> {
         let mut api = self.api.lock().await;
         match self.server.renew(&mut api).await {

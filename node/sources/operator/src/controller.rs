@@ -32,7 +32,7 @@ use crate::targets::Targets;
 
 /// For how long further changes are collected after the first. A rollout changes many objects at once.
 const COLLECT_FOR: Duration = Duration::from_millis(250);
-/// The most updates that wait for the loop. Beyond that, the watches wait.
+/// The maximum number of updates that wait for the loop. When the queue is full, the watches block.
 const MAX_UPDATES: usize = 256;
 
 /// What an [`Operator`] needs of its node.
@@ -156,8 +156,9 @@ struct Controller {
     fragments: Copies<Fragments>,
     dashboards: Copies<Dashboards>,
     states: States,
-    /// Whether the states of Nodes and pods are exposed as metrics. They are if events are stored, or if monitors need
-    /// the Nodes, as for scraping kubelets. Such a setup monitors Kubernetes itself, and not only applications in it.
+    /// Whether the states of Nodes and pods are exposed as metrics. This is the case if events are stored, or if
+    /// monitors need the Nodes, for example to scrape kubelets. Such a setup monitors Kubernetes itself, and not only
+    /// the applications in it.
     shows_states: bool,
     reporter: Reporter,
     updates: mpsc::Receiver<(Scope, Update)>,

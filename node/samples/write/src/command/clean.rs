@@ -1,5 +1,5 @@
-//! `clean_tombstones`: every shard's leader deletes what the tenant's retention hides, and then every node removes
-//! deleted samples from its disk.
+//! `clean_tombstones`: every shard's leader deletes the samples that the tenant's retention hides, and then every node
+//! removes deleted samples from its disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use quorate_storage::{Deletion, encode_deletion_entry, encode_write_entry};
 
 use super::{ShardCommands, late};
 
-/// How long a shard may take to commit an entry, and a replica to apply it.
+/// The timeout for a shard to commit an entry, and for a replica to apply it.
 const ENTRY_WAIT: Duration = Duration::from_secs(10);
 const OLDER: &str = "it runs an older version; upgrade it";
 const HELD: &str = "samples that have expired only by a jump of the clock or a downtime stay on disk until the cluster has run for a day";
@@ -158,7 +158,8 @@ impl ShardCommands {
         } = request;
         quorate_api::check_tenant(&tenant)?;
         let replica = self.leading(shard)?;
-        // A retention that was raised a moment ago may not be in the log yet, and this would delete what it keeps.
+        // A retention that was raised a moment ago may not be in the log yet. Refuse until it is, so that samples
+        // within the new retention aren't deleted.
         if replica.storage().retention_ms(&tenant) != retention_ms {
             return Err(ApiError::new(
                 ErrorCode::Starting,
@@ -180,7 +181,8 @@ impl ShardCommands {
                 };
                 encode_deletion_entry(now_ms, &deletion)
             }
-            // An empty entry also follows all deletions, and it advances the log's time.
+            // Nothing has expired, so propose an empty entry. It also has an index after all earlier deletions, and it
+            // advances the log's time.
             None => encode_write_entry(now_ms, &[]),
         };
         let committed = replica.group().propose(entry).await;
@@ -243,7 +245,7 @@ impl ShardCommands {
 fn peer_error(status: &tonic::Status) -> ApiError {
     match (status.code(), quorate_proto::code_of(status)) {
         (tonic::Code::Unimplemented, _) => ApiError::new(ErrorCode::OutdatedNode, OLDER),
-        // A failed connection is reported with this code.
+        // A failed connection is reported with the code `NoLeader`.
         (_, code @ ErrorCode::NoLeader) => {
             ApiError::new(code, format!("it does not answer ({})", status.message()))
         }

@@ -1,4 +1,4 @@
-//! What a piece of a series holds, and how it goes into a part.
+//! The content of a piece of a series, and how it is added to a part.
 
 use quorate_ingest::SeriesRef;
 use quorate_series::{Exemplar, Histogram};

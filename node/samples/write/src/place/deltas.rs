@@ -14,7 +14,7 @@ use super::{BadLabels, Name, Placer, Source, companion_bytes};
 /// Derives a companion's key in the series cache from the key of its series.
 pub(super) const COMPANION: u128 = 0x4465_6c74_6173_206f_6e65_2062_7920_6f6e;
 
-/// Refuses deltas until the format level says that every node can read them in a log.
+/// Refuses deltas until the format level says that every node can read log entries with deltas.
 pub(crate) fn check_level(batch: &Batch, format_level: u32) -> Result<(), ApiError> {
     if !batch.has_deltas() || format_level >= level::DELTAS {
         return Ok(());
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn the_deltas_of_a_backfill_get_a_part_of_their_own() {
-        // The count is stored as a_total too, so both series are in one shard.
+        // The count `a` is stored under the name `a_total` too, so both series are in one shard.
         let body = r#"{"series":[{"metric":"a","type":"count","points":[[1,2]]},
                                  {"metric":"a_total","type":"gauge","points":[[1,2]]}]}"#;
         let mut batch = decoded(body);

@@ -13,7 +13,7 @@ use quorate_storage::MAX_HISTOGRAM_CELLS;
 
 use super::refuse;
 
-/// Counts up to here are kept exactly.
+/// The largest count that an `f64` is sure to represent exactly.
 const MAX_COUNT: u64 = 1 << 53;
 
 /// Why a histogram is refused permanently.
@@ -22,7 +22,7 @@ pub(super) enum BadHistogram {
     /// The histogram contradicts itself.
     #[error(transparent)]
     Invalid(#[from] HistogramError),
-    /// A count that would not be kept exactly.
+    /// A count is too large to be stored exactly.
     #[error("a count is above 2^53, more than can be stored exactly")]
     Count,
     /// The histogram has more buckets, spans and custom bounds than are allowed.

@@ -69,11 +69,11 @@ pub struct Placed {
 pub enum Name {
     /// By the id that the shard gave it.
     Known(u64),
-    /// By labels, under this ordinal of the part.
+    /// By its labels. The number is the series' ordinal among the new series of the part.
     New(u32),
 }
 
-/// What one shard gets of a request, as far as it fits into an entry of the log.
+/// The share of a request that goes to one shard, or as much of that share as fits into one log entry.
 pub struct ShardPart {
     /// The shard.
     pub shard: u32,
@@ -88,12 +88,12 @@ pub struct ShardPart {
 /// A request that has been divided into parts.
 #[derive(Default)]
 pub struct PlacedRequest {
-    /// The parts. Those of one shard have to be committed in this order. Start timestamps have separate parts, with an
-    /// order of their own.
+    /// The parts. The parts of one shard have to be committed in this order. Start timestamps are in separate parts,
+    /// which are ordered only among themselves.
     pub parts: Vec<ShardPart>,
-    /// What is refused before any shard sees it.
+    /// The items that are refused before any shard sees them.
     pub refused: Vec<Refused>,
-    /// Exemplars that are in the parts.
+    /// The number of exemplars in the parts.
     pub exemplars: u64,
     /// Metric families whose metadata is in the parts or already in the shards. This is tracked only for protocols that
     /// repeat the metadata in every request.
@@ -173,7 +173,8 @@ impl Placer<'_> {
                 };
                 let samples = source.content.samples();
                 let exemplars = source.content.exemplars.len() as u64;
-                // Senders may send exemplars apart from samples, as Prometheus does.
+                // A piece without samples is skipped only if it has no exemplars either. Senders may send exemplars
+                // apart from samples, as Prometheus does.
                 if samples + exemplars == 0 {
                     continue;
                 }
@@ -207,8 +208,8 @@ impl Placer<'_> {
         request
     }
 
-    /// Returns the salt for the cache keys of a tenant's series. Cached series aren't checked again, so the salt
-    /// depends on the limits that they have passed.
+    /// Returns the salt for the cache keys of a tenant's series. A cached series isn't validated again, so the salt
+    /// depends on the limits: if they change, the series misses the cache.
     fn salt(&self) -> u128 {
         let limits = [
             self.limits.max_labels_per_series,
@@ -221,7 +222,8 @@ impl Placer<'_> {
             .hash(&[limits.as_flattened(), self.tenant.as_bytes()].concat())
     }
 
-    /// Adds a piece to a part of its shard, by id if the cache or the local replica has one.
+    /// Adds a piece to a part of its shard. The part refers to the series by id if the cache or the local replica knows
+    /// the id.
     fn add(
         &self,
         source: &Source<'_>,
@@ -289,7 +291,8 @@ impl Placer<'_> {
         let mut canonical = Vec::new();
         let mut uncounted = PlacedRequest::default();
         let salt = self.salt();
-        // `series` may list both a series of deltas and its companion. They are added together, so only once.
+        // `series` may list both a series of deltas and its companion. One call adds both of them, so the two items are
+        // handled as one.
         for asked in series.chunk_by(|one, next| (one.position, one.piece) == (next.position, next.piece)) {
             let Placed { position, piece, .. } = asked[0];
             let Some(series) = batch.get(position as usize) else {
@@ -304,8 +307,9 @@ impl Placer<'_> {
                 piece,
                 content: Content::of(&series, piece, &mut uncounted),
             };
-            // These labels were valid when the id was learnt, so they still are, unless the limits were lowered. In
-            // that case the shard keeps what it has, and the series is left out.
+            // Errors are ignored. These labels were valid when the id was learnt, so they can only be invalid now if
+            // the limits were lowered. In that case the series is left out, and the shard keeps the samples that it
+            // has.
             if source.is_delta {
                 let _ = self.add_deltas(&source, None, shard, &mut parts);
             } else if series.canonicalize(self.limits, &mut canonical).is_ok() {
@@ -333,7 +337,7 @@ impl Placer<'_> {
         local.storage().find_series(self.tenant, canonical)
     }
 
-    /// Where a series belongs.
+    /// Returns the shard that a series belongs to.
     pub(super) fn shard_of(&self, labels: &CanonicalLabels<'_>) -> u32 {
         let by = labels.shard_labels();
         let ring = self.ring;

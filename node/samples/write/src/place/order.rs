@@ -1,8 +1,8 @@
-//! Keeps the order of a series that has both numbers and histograms in one request.
+//! Keeps the order of a series that has both numbers (float samples) and histograms in one request.
 //!
-//! A shard applies all numbers of a part before its histograms. A stale marker would therefore overtake the histograms
-//! that it ends, and these would be out of order. So a number that follows a histogram of its series goes into a later
-//! part.
+//! A shard applies all numbers of a part before the part's histograms. A stale marker is a number, so it would overtake
+//! the histograms that it ends, and those histograms would be out of order. So a number that follows a histogram of its
+//! series goes into a later part.
 
 use std::ops::Range;
 
@@ -12,8 +12,8 @@ use quorate_ingest::SeriesRef;
 use super::ShardPart;
 use super::split::{PartSplitter, Piece};
 
-/// The most rounds of a request. Each round costs a commit. If a series changes its kind more often than this, its
-/// remaining numbers are applied before its remaining histograms.
+/// The maximum number of rounds of a request. Each round costs a commit. If a series alternates between numbers and
+/// histograms more often than this, its remaining numbers are applied before its remaining histograms.
 pub(super) const MAX_ROUNDS: usize = 8;
 
 /// The parts of a request, in rounds. A shard commits all parts of a round before those of the next.
@@ -50,7 +50,8 @@ impl<'a> Rounds<'a> {
         has_numbers: bool,
         has_histograms: bool,
     ) -> &mut PartSplitter<'a> {
-        // An empty map doesn't hash the key, so a request without histograms pays one comparison.
+        // A lookup in an empty map doesn't hash the key, so this costs only one comparison in a request without
+        // histograms.
         if !has_histograms && !self.with_histograms.contains_key(&key) {
             return self.first();
         }
@@ -72,7 +73,8 @@ impl<'a> Rounds<'a> {
     }
 }
 
-/// The pieces of a series. If it has both numbers and histograms, they are in the order of their times.
+/// Returns the pieces of a series. If the series has both numbers and histograms, the pieces are in the order of their
+/// timestamps.
 pub(super) fn pieces<'a>(series: &SeriesRef<'a>) -> impl Iterator<Item = Piece> + use<'a> {
     let is_mixed = !series.timestamps().is_empty() && series.histograms().len() > 0;
     let mut ordered = Vec::new();
@@ -86,7 +88,8 @@ pub(super) fn pieces<'a>(series: &SeriesRef<'a>) -> impl Iterator<Item = Piece> 
     plain.into_iter().flatten().chain(ordered)
 }
 
-/// Ranges of items, counted as in a [`Piece`]: numbers and histograms in turn, and then the exemplars.
+/// Returns ranges of items, numbered as in a [`Piece`]: alternating runs of numbers and of histograms, and then the
+/// exemplars.
 fn runs(series: &SeriesRef<'_>) -> Vec<Range<usize>> {
     let numbers = series.timestamps();
     let histograms: Vec<i64> = series.histograms().map(|sent| sent.timestamp_ms).collect();

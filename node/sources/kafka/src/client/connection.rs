@@ -17,8 +17,8 @@ use super::wire::{Reader, check, put_text};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// The largest response. A broker sends at least one whole batch, whatever was asked for, and by default accepts no
-/// batch above 1 MiB.
+/// The maximum size of a response. A broker sends at least one whole batch, even if that exceeds the requested size,
+/// and by default accepts no batch above 1 MiB.
 const MAX_RESPONSE_BYTES: u32 = 64 << 20;
 const HINT: &str =
     "if this stays, check kafka.tls and kafka.sasl_mechanism, and that it is Kafka 2.1 or newer";

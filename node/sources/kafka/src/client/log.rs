@@ -57,7 +57,8 @@ pub(crate) struct Log {
     pub connection: Connection,
     pub topic: String,
     pub partition: i32,
-    /// The leader epoch that is sent with requests. A broker that knows another one refuses them (KIP-320).
+    /// The leader epoch that is sent with requests. A broker that knows a different epoch refuses the requests
+    /// (KIP-320).
     pub leader_epoch: Option<i32>,
 }
 

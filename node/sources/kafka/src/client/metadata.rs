@@ -9,7 +9,8 @@ use quorate_config::HostPort;
 use super::connection::{Api, Connection};
 use super::wire::{Reader, check, known_epoch, malformed, put_text, put_unsigned};
 
-/// The first version with topic ids (Kafka 2.8). It is a flexible one: lengths are varints, and each struct ends in tagged fields.
+/// The first version with topic ids (Kafka 2.8). It is a *flexible version*: lengths are varints, and each struct ends
+/// in tagged fields.
 const WITH_TOPIC_IDS: Api = Api(3, 10);
 /// The first version with leader epochs.
 const WITH_EPOCHS: Api = Api(3, 7);
@@ -119,7 +120,8 @@ impl<'a> Response<'a> {
         let leader = self.rest.i32()?;
         let has_epoch = self.api != WITHOUT_EPOCHS;
         let epoch = has_epoch.then(|| self.rest.i32()).transpose()?;
-        // All replicas, those in sync, and in the newer versions those that are offline.
+        // Skip the lists of replicas: all replicas, the in-sync replicas, and in the newer versions the offline
+        // replicas.
         for _ in 0..2 + u8::from(has_epoch) {
             self.list(|it| it.rest.i32())?;
         }

@@ -1,4 +1,5 @@
-//! As much of Kafka's protocol as a reader of single partitions needs. It works with brokers from 2.1 on.
+//! The part of Kafka's protocol that is needed to read single partitions. It works with brokers of version 2.1 and
+//! later.
 
 mod connection;
 mod log;

@@ -1,4 +1,4 @@
-//! The record batches that a fetch brings.
+//! The record batches in the response to a fetch.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -27,7 +27,7 @@ pub(crate) trait RecordReader {
     /// Takes one message. Returns `false` if there is no room for it, in which case reading ends before it. A negative
     /// `time_ms` means that the message has no time.
     fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError>;
-    /// Reports that this many messages, from `offset` on, can never be read.
+    /// Reports that a run of messages can never be read. The run begins at `offset`, and `messages` is its length.
     fn unreadable(&mut self, offset: i64, messages: u64, why: &str);
 }
 
@@ -78,8 +78,9 @@ impl Records {
         epoch
     }
 
-    /// Passes the messages from `next` on to `reader`, and advances `next` past them, even if an error follows. Returns
-    /// whether messages are left. A batch may unpack to at most `max_bytes`.
+    /// Passes the messages from offset `next` on to `reader`, and advances `next` past each message that was passed,
+    /// even if a later one causes an error. Returns whether messages are left. A batch may unpack to at most
+    /// `max_bytes`.
     pub(crate) fn read(
         &self,
         next: &mut i64,

@@ -81,8 +81,8 @@ fn matcher(name: &str, operator: &str, value: &str) -> String {
 }
 
 impl Reader<'_> {
-    /// Prefixes a name with that of the object, because receivers and time intervals of different objects may have
-    /// equal names.
+    /// Prefixes a name with the object's name, because receivers and time intervals of different objects may have equal
+    /// names.
     fn qualified(&self, name: String) -> String {
         format!("{}/{name}", self.name)
     }

@@ -24,7 +24,7 @@ const SECRETS: [(&str, &str, &str); 17] = [
     ("webhook", "urlSecret", "url"),
     ("wechat", "apiSecret", "api_secret"),
 ];
-/// The fields that list pairs of `key` and `value`, for which Alertmanager has a mapping.
+/// The fields that are lists of `key` and `value` pairs here, but mappings in Alertmanager.
 const PAIRS: [&str; 3] = ["details", "headers", "customFields"];
 /// The fields that are only renamed, each with its key in Alertmanager. Their values stay as they are.
 const RENAMED: [(&str, &str); 3] = [
@@ -78,7 +78,7 @@ fn integration(kind: &str, mut fields: Fields<'_>, references: &mut References<'
     let mut secrets = Keys::new();
     for (_, field, key) in SECRETS.into_iter().filter(|(of, ..)| *of == kind) {
         let value = references.secret(&mut fields, field);
-        // A Secret that was made with `echo` ends in a line feed.
+        // Remove a trailing line feed, which a Secret has if it was made with `echo`.
         let value = value.map(|value| {
             if key.ends_with("url") {
                 value.trim().to_owned()

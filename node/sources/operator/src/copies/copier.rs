@@ -1,5 +1,6 @@
-//! Compares the copies with the objects and writes the difference, so a new leader can simply continue. A watch may
-//! have died silently while another node led, so the API server has to confirm each difference first.
+//! Compares the copies with their Kubernetes objects, and writes the differences. No other state is needed, so a new
+//! leader can simply continue. This node's watch may have died silently while another node led, so the API server has
+//! to confirm each difference before it is written.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use crate::entries::Entries;
 use crate::leadership::Leadership;
 use crate::object::Object;
 
-/// How often the copies are compared if nothing changes. That also undoes a late write of a former leader.
+/// How often the copies are compared if nothing changes. The comparison also undoes a late write of a former leader.
 const RESYNC: Duration = Duration::from_secs(60);
 
 pub(crate) struct Copier<D: Destination> {
@@ -129,8 +130,8 @@ impl<D: Destination> Copier<D> {
         let watched = &config.watched_namespaces.0;
         let mut namespaces: BTreeSet<String> =
             changes.iter().map(|(name, _)| name.namespace.clone()).collect();
-        // If a namespace isn't watched or isn't mapped to this tenant, its copies are deleted whatever Kubernetes has.
-        // So those deletions need no confirmation.
+        // If a namespace isn't watched or isn't mapped to this tenant, its copies are deleted regardless of the objects
+        // in Kubernetes. So those deletions need no confirmation.
         namespaces.retain(|namespace| {
             config.tenant_of(namespace) == Some(tenant) && (watched.is_empty() || watched.contains(namespace))
         });

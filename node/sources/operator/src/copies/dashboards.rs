@@ -28,8 +28,8 @@ pub(crate) fn config_map_of(summary: &Summary) -> Option<Name> {
 pub(crate) struct Files {
     /// The texts of the valid dashboards with their hashes, by uid.
     valid: BTreeMap<String, (String, u64)>,
-    /// Whether an entry is invalid. If so, no copy from this ConfigMap is deleted: the uid of that entry is unknown, so
-    /// any copy may be its last good version.
+    /// Whether the ConfigMap has an invalid entry. If so, no copy from this ConfigMap is deleted. The uid of the
+    /// invalid entry is unknown, so any of the copies may be that entry's last good version.
     has_invalid: bool,
 }
 

@@ -1,6 +1,6 @@
 //! Keeps every part small enough for an entry of the log, whatever a request holds (ACK-6).
 //!
-//! A long series is cut into *pieces*, and a shard gets another part when its last one is full. The parts of a shard
+//! A long series is cut into *pieces*, and a shard gets another part when its last part is full. The parts of a shard
 //! are committed one after another, so a series keeps its order.
 
 use std::ops::Range;
@@ -25,7 +25,7 @@ const HISTOGRAM_BYTES: usize = 96;
 const CELL_BYTES: usize = 10;
 /// The maximum number of float samples in a piece.
 pub(super) const PIECE_SAMPLES: usize = PIECE_BYTES / SAMPLE_BYTES;
-/// A part's size is checked once per this many single samples.
+/// The number of single samples that are added to a part between two checks of its size.
 const UNCHECKED_SAMPLES: usize = 1_024;
 
 /// A range of the items of a series. The items are numbered with the float samples first, then the histograms, then the
@@ -37,7 +37,7 @@ pub(super) struct Piece {
 }
 
 impl Piece {
-    /// All of a series that has one sample.
+    /// The piece that covers a whole series with one sample.
     pub(super) const SINGLE: Piece = Piece { from: 0, to: 1 };
 
     /// Returns the piece with these items. A batch has fewer than 2^32 items, because it has at most 1 GiB.
@@ -79,15 +79,16 @@ impl Piece {
         (!shared.is_empty()).then(|| Piece::of(shared))
     }
 
-    /// Returns the piece's items within a list of `count` items that follows `before` other items, as indexes into that
-    /// list.
+    /// A series has a list of `count` items, such as its histograms, which comes after `before` other items. Returns
+    /// the indexes into that list of the items that are in this piece.
     pub(super) fn among(self, before: usize, count: usize) -> Range<usize> {
         let index_of = |item: u32| (item as usize).saturating_sub(before).min(count);
         index_of(self.from)..index_of(self.to)
     }
 }
 
-/// The parts of a request that are being built. Those of one shard are in the order in which they have to be committed.
+/// The parts of a request that are being built. The parts of one shard are in the order in which they have to be
+/// committed.
 pub(super) struct PartSplitter<'a> {
     tenant: &'a str,
     epoch: u64,

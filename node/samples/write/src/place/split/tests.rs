@@ -25,8 +25,8 @@ fn costly(count: u64) -> impl Iterator<Item = (i64, f64)> {
     })
 }
 
-/// Checks that there are several parts, that each fits an entry, and that pieces follow each other. Returns their
-/// number of samples.
+/// Checks that there are several parts, that each part fits into an entry, and that the pieces are consecutive. Returns
+/// the number of samples in the parts.
 fn samples_in(parts: Vec<ShardPart>) -> u64 {
     assert!(parts.len() > 1);
     let mut pieces: Vec<_> = parts
