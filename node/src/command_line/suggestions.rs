@@ -4,7 +4,8 @@ use clap::error::{ContextKind, ContextValue};
 use clap::{Command, Error};
 
 /// Improves clap's suggestions for an unknown command. clap suggests commands with a similar spelling, even hidden
-/// ones. A subcommand with exactly this name, such as `cluster status` for `status`, is more likely meant.
+/// ones. But the user more likely means a subcommand with exactly the typed name, such as `cluster status` for
+/// `status`.
 pub(super) fn improved(mut error: Error, program: &Command) -> Error {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else {
         return error;

@@ -1,4 +1,4 @@
-//! Tests which credential the commands use, and what they print before and after a node would refuse it.
+//! Tests which credential the commands use, and what they print about a credential before and after it becomes invalid.
 
 use std::process::{Command, Stdio};
 

@@ -205,7 +205,8 @@ impl Partition {
                 end,
                 charge: _charge,
             } => {
-                // Messages of a new leader epoch may arrive before the metadata shows the election.
+                // Check for truncation here too, because messages of a new leader epoch may arrive before the metadata
+                // shows the election.
                 let mut reset = None;
                 if records.epoch_at(i64::MAX) > self.offset.epoch {
                     reset = position::find_truncation(log, &self.offset).await?;

@@ -50,7 +50,7 @@ pub(crate) async fn validate(
     if let Some((read, current)) = offset.epoch.zip(route.leader.epoch)
         && current < read
         && log.offset(KafkaStart::Earliest).await? < offset.next
-        // If the log has a newer epoch too, only the metadata is behind.
+        // If the log has a newer epoch too, then the log is intact, and only the metadata is behind.
         && log.epoch_at(offset.next - 1).await? <= Some(current)
     {
         if is_confirmed && topic_ids.is_none() {

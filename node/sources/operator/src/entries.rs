@@ -38,7 +38,7 @@ impl<T> Parsed<T> {
 
 pub(crate) struct Entry<T> {
     pub tenant: String,
-    /// When the object was created. These texts sort by time.
+    /// When the object was created, as a text. Such texts sort chronologically.
     pub created: String,
     pub digest: u64,
     pub parsed: Parsed<T>,
@@ -84,7 +84,8 @@ impl<T> Default for Entries<T> {
 }
 
 impl<T> Entries<T> {
-    /// Rereads the objects of these kinds that have changed, or whose sources have. Returns whether there were any.
+    /// Rereads the objects of these kinds that have changed, or whose sources have changed. Returns whether any object
+    /// was reread.
     pub(crate) fn update(
         &mut self,
         kinds: &[Kind],
@@ -125,7 +126,7 @@ impl<T> Entries<T> {
             parsed: read(value["spec"].take()),
             exceeds_sources: false,
         };
-        // While a new Secret is being read, the old version stays in use.
+        // While a Secret that the object newly names is being read, the object's old version stays in use.
         if entry.is_waiting() {
             entry.parsed.value = self.0.remove(key).and_then(|old| old.parsed.value);
         }
@@ -150,8 +151,8 @@ pub(crate) struct Demand<'a> {
     is_refused: &'a mut bool,
 }
 
-/// Makes `secrets` follow the sources of all objects. The oldest objects come first, so that a new object can't push an
-/// existing one over the limit.
+/// Makes `secrets` follow the sources of all objects. The oldest objects are admitted first, so that a new object can't
+/// push an existing object over the tenant's limit.
 pub(crate) fn follow_sources<'a>(demands: impl Iterator<Item = Demand<'a>>, secrets: &mut Secrets) {
     let mut demands = Vec::from_iter(demands);
     demands.order_by_key(|demand| demand.created);

@@ -1,8 +1,8 @@
 //! Stores the events of Kubernetes as log lines while this node leads the rules group.
 //!
 //! A line depends only on its event, except that a time too far ahead of this node's clock is replaced. Only missing
-//! lines are stored. So a new leader can list all events that Kubernetes still has, and will store just those that the
-//! old leader didn't.
+//! lines are stored. So a new leader can list all events that Kubernetes still has, and will store just the events that
+//! the old leader didn't store.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ const LINES_PER_WRITE: usize = 500;
 /// The size limits for an event's texts. Anybody who may create events controls these texts.
 const MAX_MESSAGE_BYTES: usize = 8 << 10;
 const MAX_VALUE_BYTES: usize = 253;
-/// How far an event's own time may lie in the future, or before its creation.
+/// An event's own time may be at most `MAX_AHEAD` in the future, and at most `MAX_BEFORE` before the event's creation.
 const MAX_AHEAD: SignedDuration = SignedDuration::from_mins(10);
 const MAX_BEFORE: SignedDuration = SignedDuration::from_hours(24);
 /// Events within one second are ordered by their resource versions: the version, modulo this number, is added to the
@@ -123,7 +123,8 @@ impl Events {
                         .send_modify(|all| drop(all.watches.insert(path, error.to_string()))),
                 }
             }
-            // A list and a watch may both have an event, and equal lines of one request would both be stored.
+            // Remove duplicates. The same event may come from both a list and a watch, and equal lines in one request
+            // would both be stored.
             lines.order_by(|one, other| (one.time_ns, &one.text).cmp(&(other.time_ns, &other.text)));
             lines.dedup();
             for some in lines.chunks(LINES_PER_WRITE) {
@@ -133,8 +134,8 @@ impl Events {
         }
     }
 
-    /// Stores lines, retrying until an outage ends, because the events of an outage are those that people look for
-    /// afterwards.
+    /// Stores lines. The write is retried until an outage ends, because the events of an outage are the ones that
+    /// people look for afterwards.
     async fn store(&self, lines: &[Line]) {
         let request = DecodedLines {
             lines: lines.to_vec(),

@@ -17,9 +17,9 @@ const PORTS: [(&str, u16); 3] = [
     ("cadvisor", 4194),
 ];
 
-/// Whether the in-memory `service` replaces this object of the API server, because the object has the same name or was
-/// written by the Prometheus operator. The Prometheus operator leaves its Service behind when it is uninstalled, and
-/// each kubelet would otherwise be scraped twice.
+/// Whether the in-memory `service` replaces this object of the API server. It does if the object has the same name, or
+/// was written by the Prometheus operator. The Prometheus operator leaves its Service behind when it is uninstalled,
+/// and each kubelet would otherwise be scraped twice.
 pub(crate) fn is_replaced(service: &Name, kind: Kind, name: &Name, object: &Object) -> bool {
     let has = |(key, value): (&str, &str)| object.labels.get(key).is_some_and(|own| own == value);
     matches!(
@@ -38,8 +38,8 @@ pub(crate) fn labels() -> ObjectLabels {
 
 /// The Service, its Endpoints and its EndpointSlice, which all have the name `service`.
 pub(crate) fn objects<'a>(service: &Name, nodes: impl Iterator<Item = &'a Object>) -> [(Kind, Object); 3] {
-    // A Node that was replaced may still be listed with the address of its successor. Of two Nodes with one address,
-    // prefer the one whose kubelet still reports.
+    // A Node that was replaced may still be listed with the address of its successor. If two Nodes have the same
+    // address, prefer the Node whose kubelet still reports.
     let mut by_address = BTreeMap::new();
     for node in nodes.map(Object::value) {
         if let Some(address) = address(&node)

@@ -1,4 +1,4 @@
-//! Tracks whether this node leads the rules group, and so does the work that only one node should do.
+//! Tracks whether this node leads the rules group. That leader does the work that only one node should do.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ impl Leadership {
         }
     }
 
-    /// Waits until this node leads, and runs `work` until it no longer does.
+    /// Waits until this node leads, and then runs `work` until the node loses the leadership.
     pub(crate) async fn during_next_term(&mut self, work: impl Future<Output = ()>) {
         self.until(true).await;
         tokio::select! {

@@ -1,9 +1,9 @@
 //! Turns the objects of the Prometheus operator into scrape jobs, rules and routes, as the operator does. Labelled
 //! ConfigMaps become dashboards, events become log lines, and the states of Nodes and pods become metrics.
 //!
-//! Every node watches the objects and makes the same jobs of them, so the Secrets of jobs never enter a Raft log. All
-//! monitors share one watch for each kind, and a change recomputes only the targets that it concerns. The leader of the
-//! rules group copies rules, routes and dashboards to that group, stores the events, and writes to Kubernetes.
+//! Every node watches the objects and derives the same jobs from them, so the Secrets of jobs never enter a Raft log.
+//! All monitors share one watch for each kind, and a change recomputes only the targets that it affects. The leader of
+//! the rules group copies rules, routes and dashboards to that group, stores the events, and writes to Kubernetes.
 
 mod alertmanager_config;
 mod condition;

@@ -1,4 +1,4 @@
-//! All monitors, which include Probes and ScrapeConfigs, and the jobs that each tenant gets of them.
+//! All monitors, including Probes and ScrapeConfigs, and the jobs that each tenant gets from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ impl Monitors {
         }
     }
 
-    /// Rereads the monitors that have changed, or whose sources have. Returns whether there were any.
+    /// Rereads the monitors that have changed, or whose sources have changed. Returns whether any monitor was reread.
     pub(crate) fn update(&mut self, inputs: &Inputs<'_>) -> bool {
         let config = inputs.config;
         let secrets = Some(inputs.secrets);
@@ -68,7 +68,7 @@ impl Monitors {
         let tenants = config.operator.tenants().into_iter().chain([DEFAULT_TENANT]);
         let mut by_tenant: BTreeMap<&str, Vec<_>> = tenants.map(|tenant| (tenant, Vec::new())).collect();
         let mut selections = BTreeSet::new();
-        // The oldest come first, so that a new monitor can't push another one over the limit.
+        // The oldest monitors come first, so that a new monitor can't push an existing monitor over the limit.
         let mut by_age = Vec::from_iter(self.of_file.0.iter().chain(&self.of_server.0));
         by_age.order_by_key(|(_, entry)| &entry.created);
         self.too_many.clear();

@@ -100,7 +100,7 @@ pub(crate) fn collection_path(version: &str, namespace: &str, plural: &str) -> S
     }
 }
 
-/// Identifies an object among all.
+/// Identifies an object among the objects of all kinds.
 pub(crate) type Key = (Kind, Name);
 
 impl fmt::Display for Kind {
@@ -157,7 +157,7 @@ pub(crate) struct Object {
     pub service: Option<Name>,
     /// The [hashes](Name::hash) of the objects from which this object's targets take labels.
     pub related: Box<[u64]>,
-    /// What is needed to write the object's status, if it belongs to a tenant.
+    /// The data that is needed to write the object's status. Only an object that belongs to a tenant has it.
     pub identity: Option<Box<Identity>>,
     pub condition: Condition,
     /// The object as JSON text, which takes a tenth of the memory of a parsed tree.
@@ -225,7 +225,7 @@ impl Object {
         (name, object)
     }
 
-    /// Returns a hash that distinguishes the versions of an object, leaving out its labels.
+    /// Returns a hash that distinguishes the versions of an object. The object's labels are not included in the hash.
     pub(crate) fn digest(&self) -> u64 {
         xxh3_64(self.json.as_bytes())
     }

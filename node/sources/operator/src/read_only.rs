@@ -15,11 +15,11 @@ use quorate_ruler_api::{EvaluationSettings, KUBERNETES_PREFIX, RulerApi, RulerRe
 
 use crate::copies::config_map_of;
 
-/// A ruler that refuses changes to the namespaces of PrometheusRules.
+/// A ruler that refuses changes to the rule namespaces that are copies of PrometheusRules.
 ///
-/// If no Kubernetes namespace is mapped to a tenant, the tenant may change them, so that it can delete copies that were
-/// left behind. When such a tenant deletes its notification configuration, the fragments that were copied from its
-/// AlertmanagerConfigs are deleted too.
+/// A tenant to which no Kubernetes namespace is mapped may change those rule namespaces, so that it can delete copies
+/// that were left behind. When such a tenant deletes its notification configuration, the fragments that were copied
+/// from its AlertmanagerConfigs are deleted too.
 pub struct ReadOnlyCopies {
     ruler: Arc<dyn RulerApi>,
     tenants: BTreeSet<String>,

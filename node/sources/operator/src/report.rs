@@ -1,4 +1,4 @@
-//! Reports problems: beside the targets of the tenant that it concerns, once in the log, and in metrics.
+//! Reports each problem in three places: beside the targets of the affected tenant, once in the log, and in metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -12,11 +12,11 @@ use quorate_scrape::Scraper;
 
 use crate::object::{Key, Kind, Name, in_turns};
 
-/// The most problems that a tenant is shown.
+/// The maximum number of problems that are shown to a tenant.
 const MAX_PROBLEMS: usize = 100;
-/// The most errors or warnings that are shown of one object.
+/// The maximum number of errors or warnings that are shown for one object.
 const MAX_PER_OBJECT: usize = 5;
-/// The most characters of one error. It may quote a value of any length.
+/// The maximum number of characters in one error. An error may quote a value of any length.
 const MAX_CHARACTERS: usize = 500;
 const STATES: [&str; 3] = ["used", "refused", "unmapped"];
 
@@ -35,7 +35,7 @@ impl Findings {
     }
 }
 
-/// The problems of one moment.
+/// A snapshot of all current problems.
 pub(crate) struct Report<'a> {
     config: &'a Config,
     /// The problems by tenant, in the order in which they were found.
@@ -69,8 +69,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Reports the findings for an object of a tenant. `consequence` says what its errors lead to. Returns the problem
-    /// if the object is refused.
+    /// Reports the findings for an object of a tenant. `consequence` describes the effect of the object's errors.
+    /// Returns the problem if the object is refused.
     pub(crate) fn object(
         &mut self,
         ((kind, name), tenant): (&Key, &str),
@@ -164,7 +164,7 @@ impl<'a> Report<'a> {
         );
     }
 
-    /// Reports something that this node fails to do for a namespace, or for all if `namespace` is empty.
+    /// Reports something that this node fails to do for a namespace, or for all namespaces if `namespace` is empty.
     pub(crate) fn failure(&mut self, namespace: &str, what: &str) {
         self.failures += 1;
         self.add_problem(namespace, format!("node {} {what}", self.config.node_id));

@@ -1,4 +1,4 @@
-//! The Secrets and ConfigMaps that objects name. Each is read by its name at an interval: a watch would need the right
+//! The Secrets and ConfigMaps that objects name. Each is polled by its name, because a watch would need the permission
 //! to list all Secrets, and would receive them all.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,8 +99,8 @@ struct Entry {
     error: Option<String>,
     /// Whether the last read had a [definite](is_definite) outcome.
     is_definite: bool,
-    /// An entry in the node's discovery health, which counts as a provider that hasn't been read. It is dropped at the
-    /// first definite outcome, because the monitors that name the source have no jobs until then.
+    /// An entry in the node's discovery health, which counts as a provider that hasn't been read. The entry exists
+    /// until the first definite outcome, because the monitors that name the source have no jobs until then.
     unread: Option<ProviderHealth>,
     _task: AbortOnDropHandle<()>,
 }
@@ -117,7 +117,8 @@ pub(crate) struct Secrets {
 }
 
 impl Secrets {
-    /// The caller passes what it receives from `fetched` to [`Secrets::apply`].
+    /// Creates the set of sources. The caller must pass everything that arrives on the channel `fetched` to
+    /// [`Secrets::apply`].
     pub(crate) fn new(
         connection: Arc<Connection>,
         interval: Duration,
@@ -173,7 +174,7 @@ impl Secrets {
                 } else {
                     interval.min(RETRY)
                 };
-                // The receiver lives longer than this task.
+                // This can't fail, because the receiver lives longer than this task.
                 let _ = fetched.send((source.clone(), read)).await;
                 tokio::time::sleep(pause).await;
             }
@@ -195,7 +196,7 @@ impl Secrets {
         entry.error = error;
         entry.is_definite = is_definite(&read);
         entry.unread.take_if(|_| entry.is_definite);
-        // After any other failure, the last data stays in use.
+        // The data changes only after a successful read or a 404. After any other failure, the last data stays in use.
         if matches!(read, Ok(_) | Err(RequestError::Api(ApiError::NotFound))) {
             let data = read.ok();
             has_changed |= entry.data != data;

@@ -14,7 +14,8 @@ pub(crate) struct Selection {
     pub role: Resource,
     pub namespaces: Namespaces,
     pub requirements: Vec<Requirement>,
-    /// Whether the labels of the role's own object are matched, and not those of its Service.
+    /// Whether the selector is matched against the labels of the role's own object, instead of the labels of its
+    /// Service.
     pub matches_own_labels: bool,
     /// Whether targets get the labels of their nodes.
     pub attaches_nodes: bool,
@@ -33,7 +34,7 @@ pub(crate) struct Requirement {
     pub key: String,
     /// The values that match. With `None`, any value does.
     pub values: Option<BTreeSet<String>>,
-    /// Whether an object is selected if it does not have such a label.
+    /// Whether the term is negated, so that it selects the objects that lack a matching label.
     pub is_negated: bool,
 }
 
@@ -46,7 +47,7 @@ impl Selection {
         }
     }
 
-    /// Whether an object with these labels, and those of its Service if it has one, matches.
+    /// Whether an object matches, given its own labels and, if it has a Service, the labels of that Service.
     pub(crate) fn matches(&self, own: &ObjectLabels, of_service: Option<&ObjectLabels>) -> bool {
         let labels = if self.matches_own_labels {
             Some(own)

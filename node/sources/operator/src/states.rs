@@ -1,6 +1,8 @@
-//! Shows as metrics what is wrong with Nodes and pods, and which claims are read-only. The standard alerts read them.
+//! Exposes metrics that show what is wrong with Nodes and pods, and which volume claims are read-only. The standard
+//! alerts use these metrics.
 //!
-//! An object in its ordinary state has no series. Every node reports all series, so a change of the leader leaves no gap.
+//! An object in its ordinary state has no series. Every node reports all series, so a change of the leader leaves no
+//! gap.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -83,7 +85,7 @@ struct Series {
     by_metric: BTreeMap<Metric, Vec<Labels>>,
     /// The metrics whose series were truncated to `MAX_SERIES`.
     cut: BTreeSet<Metric>,
-    /// Whether it is known which pods a Node has.
+    /// Whether it is known which pods run on each Node.
     knows_pods: bool,
     /// Whether the Nodes and pods are those that the API server has now. `None` while no states are shown.
     is_current: Option<bool>,
@@ -127,7 +129,8 @@ impl States {
             if all.len() > MAX_SERIES {
                 series.cut.insert(metric);
             }
-            // One namespace with many pending pods must not hide those of the others.
+            // Take the series round-robin by namespace, so that one namespace with many pending pods can't hide the
+            // pods of other namespaces.
             let all = in_turns(all, |(name, _)| &name.namespace).into_iter();
             let kept = all.take(MAX_SERIES).map(|(_, labels)| labels);
             series.by_metric.insert(metric, kept.collect());
@@ -184,8 +187,8 @@ impl Collector for States {
 fn find(store: &Store, knows_pods: bool) -> BTreeMap<Metric, Vec<(&Name, Labels)>> {
     let mut found: BTreeMap<Metric, Vec<_>> = BTreeMap::new();
     let mut add = |metric, name, labels| found.entry(metric).or_default().push((name, labels));
-    // Maps the hash of each Node that is not ready to its name, its intent, and whether its outage is planned. A pod's
-    // only `related` hash is that of its Node.
+    // Maps the hash of each Node that is not ready to the Node's name, its intent, and whether its outage is planned. A
+    // pod's only `related` hash is the hash of its Node.
     let mut not_ready = BTreeMap::new();
     for (name, node) in store.all(NODE) {
         if let Condition::NotReady(intent) = node.condition {
@@ -199,9 +202,9 @@ fn find(store: &Store, knows_pods: bool) -> BTreeMap<Metric, Vec<(&Name, Labels)
         }
         let node = pod.related.first().and_then(|node| not_ready.get_mut(node));
         if let Some((node, intent, is_planned)) = node {
-            // A cordon alone doesn't make an outage planned: an application pod that is still on the Node goes down
-            // with it. A spot instance is removed without a drain, which counts as planned unless one of its pods waits
-            // for the Node.
+            // A cordon alone doesn't make an outage planned, because an application pod that is still on the Node goes
+            // down with the Node. A spot instance is removed without a drain. Such a removal counts as planned, unless
+            // a pod on the Node won't be replaced until the Node is back or gone.
             let is_replaced = *intent == Intent::Remove && pod.condition == Condition::Replaceable;
             *is_planned &= is_replaced || pod.condition == Condition::StaysInDrain;
             add(Metric::PodOnNodeNotReady, name, of_pod_on(name, node));

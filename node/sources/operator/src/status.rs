@@ -36,7 +36,7 @@ pub(crate) struct Verdict {
 
 pub(crate) type Verdicts = BTreeMap<Key, Verdict>;
 
-/// The objects that are refused, and those whose status still says so.
+/// Returns verdicts for the objects that are refused, and for the objects whose status still shows an earlier refusal.
 pub(crate) fn verdicts(refusals: BTreeMap<Key, Option<String>>, store: &Store) -> Verdicts {
     let verdicts = refusals.into_iter().filter_map(|(key, refusal)| {
         let identity = store.get(key.0, &key.1)?.identity.as_deref()?;
@@ -103,7 +103,7 @@ impl StatusWriter {
         }
         if key.0 != Kind::ConfigMap {
             match self.bind(&api, key, verdict, &now).await {
-                // The object is gone, or its CRD is too old to have a status.
+                // A 404 is ignored. It means that the object is gone, or that its CRD is too old to have a status.
                 Ok(()) | Err(ApiError::NotFound) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -114,7 +114,7 @@ impl StatusWriter {
         }
     }
 
-    /// Replaces or removes this program's entry of `status.bindings`. The operator may have entries there too.
+    /// Replaces or removes Quorate's entry in `status.bindings`. The Prometheus operator may have entries there too.
     async fn bind(
         &self,
         api: &Api,
@@ -143,7 +143,7 @@ impl StatusWriter {
                 "type": "Accepted", "status": "False", "reason": REASON, "message": message,
                 "observedGeneration": generation, "lastTransitionTime": now,
             });
-            // The definitions allow only the operator's own resources here.
+            // The CRDs allow only the resources of the Prometheus operator in this field.
             let resource = if *kind == Kind::AlertmanagerConfig { "alertmanagers" } else { "prometheuses" };
             json!({"group": GROUP, "resource": resource, "name": BINDING, "namespace": name.namespace, "conditions": [condition]})
         }));
@@ -153,8 +153,8 @@ impl StatusWriter {
     }
 }
 
-/// Builds the Event for a refusal. Its name is derived from its content, so that no leader repeats the Event of
-/// another.
+/// Builds the Event for a refusal. The Event's name is derived from its content, so that a new leader doesn't duplicate
+/// the Event of a former leader.
 fn event((kind, name): &Key, identity: &Identity, refusal: &str, now: &str) -> Value {
     let Identity { uid, generation, .. } = identity;
     let hash = xxh3_64(format!("{uid} {generation} {refusal}").as_bytes());

@@ -39,9 +39,9 @@ pub(crate) struct Store {
     objects: BTreeMap<Kind, BTreeMap<Name, Object>>,
     changes: Changes,
     health: DiscoveryHealth,
-    /// Placeholder providers that count as unread until the monitors are listed. Before that, it is unknown which
+    /// Placeholder providers that count as unread until the monitors are listed. Until then, it is unknown which
     /// watches the monitors need. Without the placeholders, this node would seem healthier than a node that knows the
-    /// monitors but fails at some of their watches.
+    /// monitors but has some failing watches.
     unknown_watches: Vec<ProviderHealth>,
     /// The name of the kubelets' Service, if there is one.
     pub kubelets: Option<Name>,
@@ -49,12 +49,12 @@ pub(crate) struct Store {
 
 /// The state of one watch.
 pub(crate) struct Watch {
-    /// Whether the objects were listed, or listing them is forbidden. A forbidden list is forbidden for every node, so
-    /// it counts as empty.
+    /// Whether the objects were listed, or listing them is forbidden. A list that is forbidden for this node is
+    /// forbidden for every node, so it counts as empty.
     pub has_responded: bool,
     /// Whether the objects were listed, and are still kept.
     pub is_listed: bool,
-    /// Whether the objects are those that the API server has now. Otherwise they are the last that were known.
+    /// Whether the objects are up to date with the API server. If not, they are the last known objects.
     pub is_current: bool,
     error: Option<RequestError>,
     /// The watch's entry in the discovery health. `None` if the watch only feeds the metrics about the states of Nodes
@@ -90,7 +90,7 @@ impl Watch {
 }
 
 impl Store {
-    /// The caller passes what it receives from `updates` to [`Store::apply`].
+    /// Creates the store. The caller must pass everything that arrives on the channel `updates` to [`Store::apply`].
     pub(crate) fn new(
         config: Arc<Config>,
         connection: Arc<Connection>,
@@ -224,8 +224,8 @@ impl Store {
         }
     }
 
-    /// Whether a 404 may mean that the kind's definition is missing. Kubernetes deletes the objects before their
-    /// definition, so while some are known, a 404 has another cause.
+    /// Whether a 404 may mean that the kind's CRD is missing. Kubernetes deletes the objects before their CRD, so a 404
+    /// has another cause as long as some objects of the kind are known.
     fn may_be_undefined(&self, kind: Kind) -> bool {
         Kind::CUSTOM.contains(&kind) && self.all(kind).next().is_none()
     }

@@ -19,11 +19,11 @@ pub(crate) struct Targets(BTreeMap<Selection, TargetSet>);
 struct TargetSet {
     feed: TargetFeed,
     /// The targets of each selected object. This is `None` until all objects that the targets are made of have been
-    /// listed, because otherwise the targets would have other labels here than on other nodes.
+    /// listed. Targets that were built earlier could have different labels here than on other nodes.
     by_object: Option<BTreeMap<Name, Vec<Labels>>>,
 }
 
-/// An object that selections are tried on.
+/// An object that is tested against selections.
 struct Candidate<'a> {
     name: &'a Name,
     /// The object, or `None` if it was deleted.
@@ -138,7 +138,7 @@ impl Targets {
     }
 }
 
-/// The objects of a role that have changed, or that take labels from one whose hash is in `changed`.
+/// Returns the objects of a role that have changed, or that take labels from an object whose hash is in `changed`.
 fn concerned_by<'a>(
     store: &'a Store,
     role: Resource,

@@ -21,7 +21,7 @@ struct State {
     failures: BTreeMap<String, u16>,
     /// The code of the error event with which all watches of a plural end.
     errors: BTreeMap<String, u16>,
-    /// The paths whose watches get no events, and below which a `get` gets no answer.
+    /// The stalled paths. A watch of such a path gets no events, and a `get` below it gets no answer.
     stalled: Vec<String>,
     /// The path of each list.
     lists: Vec<String>,
@@ -29,7 +29,7 @@ struct State {
     watches: Vec<String>,
     /// The header `Retry-After` of failures.
     retry_after_s: Option<u64>,
-    /// The plurals whose watches end at once, after this body.
+    /// The plurals whose watches end at once, each with the body that is sent before the end.
     short_watches: BTreeMap<String, String>,
     /// The time, plural and resource version of each request for a watch.
     watch_requests: Vec<(Instant, String, usize)>,
@@ -77,7 +77,8 @@ impl ApiServer {
         change(&self.shared, object, is_deleted);
     }
 
-    /// Ends the watches of a plural, and answers its requests with this status. 200 ends the failure.
+    /// Ends the watches of a plural, and answers its further requests with this status. The status 200 restores normal
+    /// answers.
     pub(crate) fn answer(&self, plural: &str, status: u16) {
         let failures = &mut self.shared.0.lock().failures;
         match status {
@@ -113,7 +114,7 @@ impl ApiServer {
         self.shared.1.notify_all();
     }
 
-    /// Lets the watches of a path, and each `get` below it, fall silent. Lists are still answered.
+    /// Stalls a path: its watches get no more events, and a `get` below it gets no answer. Lists are still answered.
     pub(crate) fn stall(&self, path: &str) {
         self.shared.0.lock().stalled.push(path.to_owned());
     }

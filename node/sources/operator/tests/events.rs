@@ -20,7 +20,7 @@ fn back_off(name: &str, count: u64, time: &str) -> Value {
     event
 }
 
-/// Returns the seconds since the creation, and the count, of each stored line.
+/// Returns, for each stored line, the seconds since the event's creation and the event's count.
 fn stored(node: &Node) -> Vec<String> {
     let shown = |line: &quorate_line::Line| {
         let (_, count) = line.metadata.iter().find(|(name, _)| &**name == "count").unwrap();

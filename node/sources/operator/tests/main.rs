@@ -1,5 +1,5 @@
-//! The operator with a real scraper, against an API server in memory. The scraper owns no target, so it calls none.
-//! `node/tests/scraping/operator.rs` has a real node and a real API server.
+//! Tests the operator with a real scraper, against an API server in memory. The scraper owns no target, so it makes no
+//! requests. `node/tests/scraping/operator.rs` has the tests with a real node and a real API server.
 #![allow(clippy::unwrap_used)]
 
 mod api_server;

@@ -1,4 +1,5 @@
-//! What a node gives to the operator: a scraper that owns nothing, and a ruler, dashboards and lines that only store.
+//! Fakes of the services that a node gives to the operator: a scraper that owns no target, and services for rules,
+//! dashboards and lines that only store their input.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

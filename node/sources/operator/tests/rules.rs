@@ -81,7 +81,7 @@ fn nothing_is_deleted_without_a_complete_list() {
                 "can't watch"
             },
         );
-        // By the next attempt, the leader has long seen the failure.
+        // Wait for the next attempt. By then, the leader has long since seen the failure.
         let requests = server.requests();
         await_eq(|| server.requests() > requests, true);
         assert_eq!(
@@ -124,7 +124,7 @@ fn a_new_leader_with_a_silent_watch_undoes_nothing() {
     former.lead();
     await_eq(|| stored(&former).len(), 2);
 
-    // The former leader has copied an edit and a new object, which the next one hasn't seen yet.
+    // The former leader has copied an edit and a new object. The next leader hasn't seen either of them yet.
     let mut groups = former.rules.0.lock().values().next().unwrap().clone();
     drop(former);
     groups[0].rules[0].expr = "2".into();

@@ -66,7 +66,7 @@ fn only_an_object_in_an_unusual_state_has_a_series() {
     ];
     await_eq(|| states(&follower), expected);
 
-    // A cordon explains the Node's state only when no application's pod is left on it.
+    // A cordon makes the Node's outage planned only when no application pod is left on the Node.
     let mut cordoned = node("n1", "192.0.2.1", "Unknown");
     cordoned["spec"] = drained["spec"].clone();
     server.put(&cordoned);
@@ -169,7 +169,7 @@ fn states_outlast_an_outage_and_say_that_they_are_old_but_end_with_the_permissio
     await_eq(is_current, Some(0));
     assert_eq!(states(&node), planned);
 
-    // Without the pods, nobody knows whether the Node is drained.
+    // Without the list of pods, it is unknown whether the Node is drained.
     server.answer("pods", 403);
     await_eq(|| states(&node), ["node_not_ready{node=n1,planned=false} 1"]);
     server.answer("nodes", 403);

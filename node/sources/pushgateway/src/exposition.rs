@@ -13,7 +13,7 @@ use quorate_sorting::Order as _;
 use crate::group::{Families, Series, Value};
 use crate::histogram::Histogram;
 
-/// Parsing stops at this size, which bounds its memory. A group can hold far less.
+/// The maximum memory of the parsed result. Parsing stops at this size, which is far more than a group can hold.
 const MAX_BYTES: usize = 4 << 20;
 /// The approximate memory of a sample or description without its texts.
 const ITEM_BYTES: usize = 64;
@@ -34,7 +34,8 @@ struct Description {
 impl Exposition {
     /// Parses the body of a push. Fails with [`ErrorCode::Rejected`] if it is well-formed, but not allowed in a group.
     pub(crate) fn read(push: &GroupPush<'_>, key: &GroupingKey) -> Result<Exposition, ApiError> {
-        // With CR as the only line ending, the whole body would parse as one comment, and a PUT would empty the group.
+        // Refuse a body with CR as its only line ending. The whole body would parse as one comment, and a PUT would
+        // empty the group.
         if push.format == ExpositionFormat::Text && push.body.contains(&b'\r') && !push.body.contains(&b'\n')
         {
             return Err(ApiError::new(

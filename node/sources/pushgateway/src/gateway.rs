@@ -27,7 +27,7 @@ pub(crate) const KIND: DocumentKind = DocumentKind::PushGroup;
 const PROTOCOL: &str = "pushgateway";
 /// A larger body takes milliseconds to parse, so it is parsed off the async worker.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
-/// The most changes that a node works on at once.
+/// The number of locks, and so the maximum number of changes that a node works on at once.
 const LOCKS: usize = 32;
 
 /// The groups, as this node serves them.
@@ -37,8 +37,8 @@ pub struct Pushgateway {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) schedule: Schedule,
     ttl_ms: i64,
-    /// The locks that serialise changes, chosen by a hash of the group. Without them only one of several concurrent
-    /// changes would win, and the others would fill the log.
+    /// The locks that serialise changes, chosen by a hash of the group. Without them, only one of several concurrent
+    /// changes to a group would win, and the failed attempts of the others would fill the Raft log.
     locks: [Mutex<()>; LOCKS],
     hasher: RandomState,
 }
@@ -136,8 +136,8 @@ impl Pushgateway {
             else {
                 continue;
             };
-            // If the change was slow, a rewrite may have stored the old group at a later timestamp. Then repeat the
-            // change.
+            // If the change was slow, a rewrite may have stored the old group at a later timestamp. In that case,
+            // repeat the change.
             if self.schedule.due_ms(self.clock.now_ms()) >= group.time_ms {
                 continue;
             }

@@ -49,8 +49,8 @@ pub(crate) type Families = BTreeMap<String, Family>;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Group {
     pub key: GroupingKey,
-    /// The time of the last change. It grows with each change, even if a node's clock lags. It only goes back if it is
-    /// more than `MAX_CLOCK_LAG_MS` ahead of the clock.
+    /// The time of the last change. It grows with each change, even if a node's clock lags. It is set back only if it
+    /// is more than `MAX_CLOCK_LAG_MS` ahead of the clock.
     pub time_ms: i64,
     pub ttl_ms: Option<i64>,
     /// The group's metrics. A deleted group has none.

@@ -13,7 +13,7 @@ pub(crate) struct Histogram {
     zero_threshold: f64,
     schema: i32,
     reset_hint: i32,
-    /// `spans`, `deltas` and `counts` each have the negative side first.
+    /// In `spans`, `deltas` and `counts`, index 0 has the negative buckets and index 1 the positive buckets.
     spans: [Vec<(i32, u32)>; 2],
     deltas: [Vec<i64>; 2],
     counts: [Vec<f64>; 2],

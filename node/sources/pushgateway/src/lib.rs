@@ -1,7 +1,8 @@
-//! The groups of the Pushgateway API. Each is a replicated document, so any node takes any push.
+//! The groups of the Pushgateway API. Each group is a replicated document, so any node can accept any push.
 //!
-//! A change first replaces the document, and then stores its samples at the document's time. Queries forget a sample
-//! after some minutes, so one node rewrites all groups once in each interval.
+//! A change first replaces the document, and then stores the group's samples at the document's time. Queries stop
+//! returning a sample after some minutes, so one node *rewrites* all groups once in each interval: it stores their
+//! samples again with a new timestamp.
 
 mod exposition;
 mod gateway;

@@ -18,7 +18,8 @@ use crate::metrics::RewriteMetrics;
 
 /// The timeout for the groups of one tenant.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// Tenants are written concurrently, so that one which exceeds its rate limit doesn't hold up the others.
+/// The maximum number of tenants that are written concurrently. Concurrency keeps a tenant that exceeds its rate limit
+/// from holding up the others.
 const MAX_CONCURRENT_TENANTS: usize = 16;
 
 pub(crate) struct Rewriter {
@@ -57,12 +58,13 @@ impl Rewriter {
         let clock = &self.gateway.clock;
         let mut written_ms = 0;
         loop {
-            // The sender outlives this loop.
+            // This can't fail, because the sender outlives this loop.
             let _ = groups.wait_for(|count| *count > 0).await;
             self.ownership.acquired(WorkKey::Singleton).await;
             let now_ms = clock.now_ms();
             if schedule.due_ms(now_ms) == written_ms {
-                // The wall clock may jump meanwhile. The wait is at most one interval, and the timestamp is computed again.
+                // A jump of the wall clock during this sleep is harmless: the sleep lasts at most one interval, and the
+                // timestamp is computed again afterwards.
                 tokio::time::sleep(Duration::from_millis(schedule.until_next_ms(now_ms))).await;
             } else {
                 written_ms = schedule.due_ms(now_ms);
@@ -80,8 +82,8 @@ impl Rewriter {
             .of_kind(KIND)
             .map(|(tenant, all)| (tenant.clone(), all.clone()))
             .collect();
-        // With `Pace::Background`, a write waits to share a batch with others. Allow that only if all tenants run
-        // concurrently, because otherwise the waits of some would hold up the others.
+        // With `Pace::Background`, a write waits to share a batch with other writes. Allow that only if all tenants run
+        // concurrently, because otherwise the waits of the first tenants would hold up the remaining tenants.
         let pace = if tenants.len() <= MAX_CONCURRENT_TENANTS {
             Pace::Background
         } else {
@@ -121,7 +123,8 @@ impl Rewriter {
                 continue;
             }
             if let Err(error) = group.fill(&mut one, time_ms, &limits) {
-                // A limit was lowered. The tenant's other groups are still rewritten.
+                // The group exceeds a limit that was lowered after its push. The tenant's other groups are still
+                // rewritten.
                 self.metrics.failed(Some(&caller.tenant), &error.into());
                 if self.gateway.has_expired(&group) {
                     unfinished.push(document);
@@ -152,8 +155,9 @@ impl Rewriter {
         Ok(())
     }
 
-    /// Does what is left once a group's stale markers are stored. It removes a deleted group, corrects times in the
-    /// future, expires the group, or forgets its ended series. A push that came meanwhile wins.
+    /// Cleans up after a group's stale markers are stored. Depending on the group, this removes a deleted group,
+    /// corrects times in the future, expires the group, or forgets its ended series. A push that arrived meanwhile
+    /// takes precedence.
     async fn finish(&self, caller: &Caller, document: &Document, batch: &mut Batch) -> Result<(), ApiError> {
         let mut group = Group::decode(&document.body)?;
         if group.families.is_empty() {

@@ -1,8 +1,9 @@
 //! The timestamps at which groups are rewritten.
 //!
-//! Timestamps are multiples of the interval, so two nodes that both believe that they own the work write the same
-//! samples. The samples of a timestamp are written half an interval after it, from documents that are read only then.
-//! So a change that the rewrite misses has a later timestamp, and no old value comes back.
+//! Timestamps are multiples of the interval, so two nodes write the same samples if both consider themselves the owner
+//! of the work. The samples for a timestamp are written half an interval after that timestamp, and the documents are
+//! read only then. So any change that the rewrite misses has a later timestamp, and an old value never follows a newer
+//! value.
 
 /// The schedule of rewrites.
 #[derive(Clone, Copy)]

@@ -60,8 +60,8 @@ pub trait Backend: Send + Sync + 'static {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
 
-    /// Returns the term in which this scraper owns a target, or `None` if it doesn't. Between two terms, others may
-    /// have owned the target. Two scrapers may both believe that they own it.
+    /// Returns the term in which this scraper owns a target, or `None` if it doesn't own the target. Between two terms,
+    /// other scrapers may have owned the target. Two scrapers may consider themselves the owner at the same time.
     fn term(&self, key: &TargetKey) -> Option<u64>;
 
     /// Returns a channel that signals when any [`Backend::term`] may have changed.
@@ -86,8 +86,8 @@ pub trait Backend: Send + Sync + 'static {
     }
 
     /// Like [`Backend::store`], but fails unless this scraper still owns the target in `term` when the samples are
-    /// stored. With the target's `interval`, the write shares the next round of replication with others. Nothing
-    /// happens until the future is polled. Returns `None` if the backend has no such writes.
+    /// stored. If the target's `interval` is given, the write shares the next round of replication with other writes.
+    /// Nothing happens until the future is polled. Returns `None` if the backend doesn't support such writes.
     fn store_in_term<'a>(
         &'a self,
         _key: &'a TargetKey,

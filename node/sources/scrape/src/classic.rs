@@ -25,8 +25,8 @@ pub(crate) struct Classic {
     pub labels: Pairs,
     pub timestamp_ms: Option<i64>,
     pub reset_hint: i32,
-    /// The exemplars that have their own timestamp. The others are dropped, because they would all get the same
-    /// timestamp on the one converted series.
+    /// The exemplars that have their own timestamp. Exemplars without a timestamp are dropped, because they would all
+    /// get the same timestamp on the single converted series.
     pub exemplars: Vec<TextExemplar<'static>>,
     /// The upper bounds, each with the cumulative count of observations.
     buckets: Vec<(f64, f64)>,
@@ -47,8 +47,8 @@ pub(crate) struct Collector {
     /// The name of the current family, if it has histograms.
     family: Option<String>,
     is_gauge: bool,
-    /// The labels of the last native histogram. Classic series that follow with these labels are the same histogram
-    /// again.
+    /// The labels of the last native histogram. Classic series that follow with the same labels are another form of
+    /// that histogram.
     native: Pairs,
     collected: Vec<Classic>,
     positions: HashMap<Pairs, usize>,
@@ -69,7 +69,8 @@ impl Collector {
     /// Begins a family. `kind` is a position in [`METRIC_TYPES`].
     pub(crate) fn begin(&mut self, family: &str, kind: i32) {
         let kind = usize::try_from(kind).ok().and_then(|kind| METRIC_TYPES.get(kind));
-        // In text, the series of a gauge histogram have other names, and Prometheus leaves them alone.
+        // In the text formats, the series of a gauge histogram have different names, and Prometheus doesn't convert
+        // them.
         self.is_gauge =
             kind == Some(&"gaugehistogram") && matches!(self.format, ExpositionFormat::Protobuf { .. });
         self.family = (self.is_gauge || kind == Some(&"histogram")).then(|| family.to_owned());
@@ -135,7 +136,8 @@ impl Collector {
 
     /// Returns the collected histograms in the order of the exposition.
     pub(crate) fn take(&mut self) -> Vec<Classic> {
-        // A new map is cheaper: clearing the old one would cost its largest capacity again for each small family.
+        // A new map is cheaper than clearing the old map. Clearing takes time in proportion to the map's capacity, even
+        // after a small family.
         self.positions = HashMap::new();
         std::mem::take(&mut self.collected)
     }

@@ -43,7 +43,8 @@ pub(crate) async fn fetch(
         ("x-prometheus-scrape-timeout-seconds", &seconds),
     ];
     let response = match job.http.get(&target.url, &headers, timeout, max_bytes).await {
-        // Compare the limit, because the error may instead come from the request for a token, which has its own limit.
+        // Check which limit was exceeded, because the error may instead come from the request for a token, which has
+        // its own limit.
         Err(HttpError::Client(Error::TooLong { max_bytes: limit, .. })) if limit == max_bytes => {
             return Err(ScrapeError::BodyTooLarge { max_bytes });
         }

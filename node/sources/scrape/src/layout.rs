@@ -1,4 +1,5 @@
-//! The series of a scrape in their order. Most targets repeat them, and then only the values have to be read.
+//! The series of a scrape in their order. Most targets expose the same series in the same order every time, and then
+//! only the values have to be read.
 
 use std::sync::Arc;
 
@@ -97,7 +98,7 @@ impl ExpositionReader for ValueReader<'_> {
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError> {
         let is_expected = self.expected_series() == Some(sample.series);
         let Some(value) = Layout::value_of(sample).filter(|_| is_expected) else {
-            // Nobody sees this error, because the exposition is read again.
+            // Nobody sees this error: it only stops the parser, and the exposition is then read again in full.
             return Err(ExpositionError::Refused(String::new()));
         };
         let (text_bytes, is_stored) = self.samples[0];

@@ -1,4 +1,5 @@
-//! Encodes samples as requests of remote write 1.0, which a node decodes fastest and an agent sends as they are.
+//! Encodes samples as requests of remote write 1.0. A node decodes this format fastest, and an agent can send the
+//! requests unchanged.
 
 use std::ops::Range;
 
@@ -36,7 +37,7 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// Creates requests that will probably have about this many [bytes](Requests::bytes).
+    /// Creates an empty list of requests, with capacity for about the given number of [bytes](Requests::bytes).
     pub(crate) fn expecting(bytes: usize) -> Requests {
         Requests {
             capacity: (bytes + bytes / 8).min(REQUEST_BYTES),
@@ -153,8 +154,8 @@ impl From<&Values> for Requests {
 struct FloatSample(Vec<u8>);
 
 impl FloatSample {
-    /// The bytes of the value. They follow the sample's key, the sample's length and the value's own key, of one byte
-    /// each.
+    /// The position of the value's bytes. Three bytes precede them: the sample's field key, the sample's length, and
+    /// the value's field key.
     const VALUE: Range<usize> = 3..11;
 
     fn at(time_ms: i64) -> FloatSample {

@@ -64,8 +64,8 @@ struct Relabelled {
 }
 
 impl Relabelled {
-    /// Records and returns what becomes of a target. It is relabelled only if `old` has no result for it under this
-    /// job.
+    /// Records and returns the result of relabelling a target. The target is relabelled only if `old` has no result for
+    /// it under this job.
     fn add(
         &mut self,
         job: &Arc<Job>,
@@ -187,7 +187,7 @@ async fn follow(mut plans: watch::Receiver<Plan>, members: Arc<Mutex<Arc<Members
 }
 
 impl LoopStarter {
-    /// Computes the members from the discovered targets, and starts a scrape loop for each that isn't in `old`.
+    /// Computes the members from the discovered targets, and starts a scrape loop for each member that isn't in `old`.
     fn members(&self, job: &Arc<Job>, updates: &[Arc<Discovered>], old: &Members) -> Members {
         let mut new = Members::default();
         new.problems

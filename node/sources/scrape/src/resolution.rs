@@ -13,7 +13,8 @@ pub(crate) enum TooManyBuckets {
     Exponential { limit: usize },
 }
 
-/// Calls `store` with the value, or with a coarser one. Fails if even the coarsest has too many buckets.
+/// Calls `store` with the value, at a lower resolution if necessary. Fails if the histogram has too many buckets even
+/// at the lowest resolution.
 pub(crate) fn fit(
     resolution: Resolution,
     value: ExpositionValue<'_>,
@@ -22,7 +23,7 @@ pub(crate) fn fit(
     let limit = resolution.max_buckets.unwrap_or(usize::MAX);
 
     let limited = match value {
-        // Custom buckets have no lower resolution.
+        // The resolution of custom buckets can't be lowered.
         ExpositionValue::Histogram(sent)
             if sent.schema == CUSTOM_SCHEMA && sent.positive_counts.len() > limit =>
         {

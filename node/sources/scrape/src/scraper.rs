@@ -17,7 +17,8 @@ use crate::pool::{LoopStarter, Plan, Pool};
 use crate::scrape_loop::Shared;
 use crate::target::Target;
 
-/// The most targets with equal labels whose cycles are compared. Any more are likely to share some cycles.
+/// The maximum number of targets with equal labels whose cycles are compared. If there are more, some of them are
+/// likely to share cycles.
 const MAX_COMPARED: usize = 100;
 
 /// The pools of a tenant, by job name.
@@ -28,11 +29,11 @@ struct Tenant {
     /// The jobs of the tenant's `prometheus.yml`.
     configured: Pools,
     fed: Pools,
-    /// What the source of the fed jobs reports.
+    /// The problems that the source of the fed jobs has reported.
     problems: Vec<String>,
 }
 
-/// Finds the targets of all jobs, and scrapes those that its [`Backend`] gives it.
+/// Finds the targets of all jobs, and scrapes the targets that its [`Backend`] assigns to it.
 pub struct Scraper {
     shared: Arc<Shared>,
     tenants: Mutex<HashMap<String, Tenant>>,
@@ -166,8 +167,8 @@ impl Scraper {
         &self.shared.metrics
     }
 
-    /// Stores the scrapes that are waiting to share a round of replication, and turns that waiting off. This takes at
-    /// most a second.
+    /// Stores the scrapes that are waiting to share a round of replication, and makes later scrapes skip that wait.
+    /// This takes at most a second.
     pub async fn end_waits(&self) {
         self.shared.aligner.end().await;
     }
@@ -185,8 +186,8 @@ impl Drop for Scraper {
     }
 }
 
-/// Names the jobs with a target that has the same labels and cycle times as another. Only one of these targets can
-/// claim the shared cycles.
+/// Names the jobs that have a target with the same labels and cycle times as another target. Only one of two such
+/// targets can claim the shared cycles.
 fn shared_cycles<'a>(pools: impl Iterator<Item = (&'a String, &'a Arc<Pool>)>) -> Vec<String> {
     let jobs: Vec<_> = pools
         .map(|(name, pool)| (name.as_str(), pool.targets()))

@@ -28,7 +28,8 @@ pub(crate) struct Target {
     pub timeout_ms: i64,
     pub histograms: HistogramLabels,
     /// A hash of the job's name, or 0 if the name equals the label `job`. Among targets with the same [id](Target::id),
-    /// the one with the lowest rank keeps the usual cycles, and the others are [moved](Target::moved).
+    /// the target with the lowest rank keeps the usual cycle times, and the others are [moved](Target::moved) to
+    /// different times.
     pub rank: u64,
     pub is_moved: bool,
 }
@@ -162,7 +163,7 @@ impl Target {
     }
 
     /// Returns the target with the given value of `is_moved`. The cycle times of a moved target also depend on its job,
-    /// so they differ from those of an equal target in another job.
+    /// so they differ from the cycle times of an equal target in another job.
     pub(crate) fn moved(self: &Arc<Self>, is_moved: bool) -> Arc<Target> {
         if is_moved == self.is_moved {
             return self.clone();
@@ -180,7 +181,8 @@ impl Target {
 
     /// Whether cycles of the two targets ever begin at the same time.
     pub(crate) fn shares_cycles_with(&self, other: &Target) -> bool {
-        // The distances between their cycles differ by multiples of the intervals' greatest common divisor.
+        // The offset between a cycle of one target and a cycle of the other varies only by multiples of the intervals'
+        // greatest common divisor.
         let mut divisor = self.interval_ms;
         let mut rest = other.interval_ms;
         while rest != 0 {

@@ -1,4 +1,5 @@
-//! The samples of a scrape that has the same series as the one before. A node stores them without encoding them.
+//! The samples of a scrape that has the same series as the previous scrape. A node stores these samples without
+//! encoding them.
 
 use std::sync::Arc;
 

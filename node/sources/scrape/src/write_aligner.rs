@@ -19,9 +19,9 @@ const PERIODS_PER_INTERVAL: i64 = 7;
 /// requests 52 ms before the multiple, which leaves time to commit them.
 const LEAD_MS: i64 = 80;
 /// The maximum number of bytes that may wait. A larger round of replication would save little per byte, and decoding
-/// all of it at once would delay other work.
+/// all of its requests at once would delay other work.
 const WAITING_BYTES: u32 = 8 << 20;
-/// How long a shutdown waits for the writes, which may have no majority.
+/// How long a shutdown waits for the writes. They may never finish if their shard has no quorum.
 const END_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The scrapes that wait for a round.
@@ -59,7 +59,8 @@ impl WriteAligner {
         if wait_ms > period_ms - LEAD_MS {
             return None;
         }
-        // Wait only within the first third of the cycle. If this node dies meanwhile, the next owner needs the rest.
+        // Wait only within the first third of the cycle. If this node dies during the wait, the next owner needs the
+        // rest of the cycle.
         if now_ms + wait_ms - cycle_ms > interval_ms / 3 {
             return None;
         }

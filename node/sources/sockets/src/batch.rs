@@ -43,7 +43,8 @@ impl Messages {
         self.headers.is_empty()
     }
 
-    /// Returns the memory of the messages. Each also counts with its entry in `headers`, so tiny ones fill a batch too.
+    /// Returns the memory of the messages. This includes each message's entry in `headers`, so that tiny messages fill
+    /// a batch too.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.bytes.len() + size_of_val(&self.headers[..])
     }

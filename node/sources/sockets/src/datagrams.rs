@@ -1,4 +1,4 @@
-//! Reads a UDP port. Its senders can't be made to wait, so datagrams wait in a queue, and are dropped when that is full.
+//! Reads a UDP port. UDP has no backpressure, so datagrams wait in a queue, and are dropped when the queue is full.
 
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
@@ -17,12 +17,13 @@ use crate::syslog;
 
 /// The memory limit for the datagrams of one port that wait for the cluster.
 pub(crate) const QUEUE_BYTES: usize = 100 * BATCH_BYTES;
-/// What a batch takes besides its messages.
+/// The memory that a batch takes in addition to its messages.
 const BATCH_OVERHEAD_BYTES: usize = 256;
 const MAX_DATAGRAM_BYTES: usize = 64 << 10;
-/// What the kernel is asked to buffer for a burst. It grants at most `net.core.rmem_max`.
+/// The size of the receive buffer that is requested from the kernel, to absorb bursts. The kernel grants at most
+/// `net.core.rmem_max`.
 const KERNEL_BUFFER_BYTES: usize = 4 << 20;
-/// How often the kernel is asked for its drops while datagrams arrive.
+/// How often the kernel's count of dropped datagrams is read while datagrams arrive.
 const KERNEL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 struct Waiting {
@@ -37,7 +38,8 @@ pub(crate) async fn serve(intake: Arc<Intake>, protocol: SocketProtocol, socket:
     }
     // The channel is unbounded, but the permits limit what is in it.
     let (queue, mut waiting) = mpsc::unbounded_channel();
-    // In a task of its own, the socket is read while a batch is decoded or waits for the cluster.
+    // The socket is read in a task of its own, so that reading continues while a batch is decoded or waits for the
+    // cluster.
     let _receiving = AbortOnDropHandle::new(tokio::spawn(receive(intake.clone(), protocol, socket, queue)));
     let mut last = LastWrite::default();
     while let Some(batch) = waiting.recv().await {
@@ -96,8 +98,8 @@ async fn receive(
         messages.shrink_to_fit();
         let bytes = match protocol {
             SocketProtocol::Syslog => messages.memory_bytes() + BATCH_OVERHEAD_BYTES,
-            // Samples soon become outdated, so each batch counts with the full size. At most a hundred batches then
-            // wait, which cover at least 10 s.
+            // Samples soon become outdated, so even a small batch of samples is charged as a full batch. That limits
+            // the queue to a hundred batches, which cover at least 10 s.
             _ => BATCH_BYTES,
         };
         match room.clone().try_acquire_many_owned(bytes as u32) {

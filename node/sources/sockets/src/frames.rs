@@ -25,7 +25,8 @@ const COMPRESSED: u8 = 2;
 const LONG_LENGTHS: u8 = 4;
 
 pub(crate) async fn pickles(intake: &Intake, mut stream: TcpStream) -> io::Result<()> {
-    // A pickle that doesn't fit into the budget together with its parsed tree would wait forever.
+    // Limit the size to what fits into the memory budget together with the parsed tree. A larger pickle would wait for
+    // memory forever.
     let fitting_bytes =
         intake.metrics.bytes_in_flight().limit() / (1 + Format::GraphitePickle.tree_bytes(1) as u64);
     let mut last = LastWrite::default();
@@ -84,7 +85,7 @@ pub(crate) async fn zabbix(intake: &Intake, mut stream: TcpStream) -> io::Result
         Err(error) if !error.code.retryable() => {
             json!({"response": "failed", "info": error.message}).to_string()
         }
-        // Reset the connection instead of responding. After any response, even `failed`, old agents forget their
+        // Reset the connection instead of responding. After any response, even `failed`, old agents discard their
         // values, whereas after a reset they send them again (ACK-5).
         Err(_) => return stream.set_zero_linger(),
     };
@@ -97,7 +98,7 @@ pub(crate) async fn zabbix(intake: &Intake, mut stream: TcpStream) -> io::Result
     timeout(max_wait, stream.write_all(&framed)).await?
 }
 
-/// Reads a header. Returns the length of the message, and if it is compressed, the length of its content.
+/// Reads a header. Returns the length of the message and, if the message is compressed, its uncompressed length.
 async fn zabbix_header(stream: &mut TcpStream) -> io::Result<(u64, Option<u64>)> {
     let mut start = [0; 5];
     stream.read_exact(&mut start).await?;
@@ -138,7 +139,7 @@ async fn values(intake: &Intake, message: &[u8]) -> Result<Value, ApiError> {
     Ok(json!({"response": "success", "info": info}))
 }
 
-/// Whether another message comes.
+/// Waits until another message begins, and returns whether one does.
 async fn begins(intake: &Intake, stream: &TcpStream) -> io::Result<bool> {
     Ok(intake.unless_idle(stream.peek(&mut [0])).await.transpose()? == Some(1))
 }

@@ -26,8 +26,8 @@ use crate::metrics::{SocketMetrics, name};
 /// The pause after a socket has failed, for example because there are too many open files.
 const FAILURE_PAUSE: Duration = Duration::from_millis(100);
 
-/// The most bytes of syslog that are decoded and stored at once. After an outage all senders come at the same time, and
-/// their batches wait in turn, so that Raft and other tenants get the CPU too.
+/// The maximum number of bytes of syslog that are decoded and stored at once. After an outage, all senders send at the
+/// same time. Their batches then wait in turn, so that Raft and other tenants get the CPU too.
 pub(crate) const SYSLOG_BYTES_AT_ONCE: usize = 2 << 20;
 
 /// The error for a connection that speaks HTTP. Any web page can make a browser send lines to a port as the body of a
@@ -132,7 +132,7 @@ impl Intake {
     /// The time until which data that arrives now is retried.
     pub(crate) fn hold_until(&self, protocol: SocketProtocol) -> Instant {
         let max_wait = match protocol {
-            // Agents wait for seconds only, and send again themselves.
+            // Zabbix agents wait for only a few seconds, and then retry by themselves.
             SocketProtocol::Zabbix => self.config.write.request_timeout,
             _ => self.config.sockets.hold_timeout,
         };
@@ -182,8 +182,8 @@ impl Intake {
         pace: Pace,
         decode: impl Fn(&Context<'_>, &mut Batch) -> Result<Decoded, ApiError>,
     ) -> Outcome {
-        // Each attempt decodes again, so that only the encoded bytes are held between attempts. They give the same
-        // samples at the same times.
+        // Each attempt decodes again, so that only the encoded bytes are held between attempts. Every attempt gets the
+        // same samples with the same timestamps.
         let attempt = || async {
             let caller = Caller {
                 tenant: self.config.sockets.tenant.as_str().into(),

@@ -53,10 +53,10 @@ struct Port {
 }
 
 impl Sockets {
-    /// Binds all ports. What comes before [`Sockets::serve`] waits in the kernel.
+    /// Binds all ports. Data that arrives before [`Sockets::serve`] is called waits in the kernel.
     ///
     /// # Errors
-    /// Names the address that can't be bound, and its key.
+    /// If an address can't be bound. The error names the address and its configuration key.
     pub async fn bind(config: Arc<Config>, tls: Arc<Tls>) -> io::Result<Sockets> {
         if config.sockets.syslog_tls_listen.is_some() && !tls.has_certificate() {
             return Err(io::Error::other(
@@ -128,7 +128,7 @@ impl Port {
             let udp = match protocol {
                 SocketProtocol::GraphitePickle | SocketProtocol::Zabbix | SocketProtocol::SyslogTls => None,
                 _ => match UdpSocket::bind(address).await {
-                    // The kernel has chosen a port that is free only for TCP.
+                    // The kernel has chosen a port that is free for TCP but not for UDP, so try again.
                     Err(error) if wanted.port() == 0 && error.kind() == io::ErrorKind::AddrInUse => continue,
                     bound => Some(bound?),
                 },
@@ -144,8 +144,8 @@ impl Port {
     }
 }
 
-/// Serves the connections of a port. Unlike those of HTTP, idle ones aren't closed to make room: their senders would
-/// notice it only after they have lost samples.
+/// Serves the connections of a port. Unlike HTTP connections, idle connections aren't closed to make room, because
+/// their senders would notice the closing only after they have lost samples.
 async fn accept(
     intake: Arc<Intake>,
     protocol: SocketProtocol,

@@ -1,4 +1,5 @@
-//! Protocols of lines, over TCP. Lines are gathered for a moment, since a write costs the same for many as for one.
+//! Line-based protocols over TCP. Lines are collected for a moment, since a write costs the same for many lines as for
+//! one line.
 
 use std::io;
 
@@ -54,7 +55,7 @@ pub(crate) async fn connection(
             };
         }
         if !is_full {
-            // Most connections are idle now.
+            // Free the buffer's spare capacity, because most connections are idle from this point on.
             buffer.shrink_to_fit();
         }
     }

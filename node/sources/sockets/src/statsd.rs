@@ -1,4 +1,5 @@
-//! Stores what StatsD has gathered. Counters and timers are deltas, so the shards add up those of all nodes.
+//! Stores the metrics that StatsD has aggregated. Counters and timers are stored as deltas, so the shards add up the
+//! values from all nodes.
 
 use quorate_config::SocketProtocol;
 use quorate_ingest::Pace;
@@ -47,7 +48,8 @@ pub(crate) async fn flush_until(intake: &Intake, readers: impl Future) {
 /// Returns the latest time up to `now_ms` whose millisecond within the second is assigned to this node. If two nodes
 /// used the same timestamp, their deltas would be mistaken for one delta that was sent twice.
 fn own_time_ms(node_id: u64, now_ms: i64) -> i64 {
-    // 337 and 1,000 have no common factor, and the first node ids get milliseconds that are far apart.
+    // Multiplying by 337 gives each of 1,000 consecutive ids its own millisecond, because 337 and 1,000 have no common
+    // factor. It also puts the milliseconds of the first node ids far apart.
     let own_ms = (node_id % 1_000 * 337).cast_signed();
     now_ms - (now_ms - own_ms).rem_euclid(1_000)
 }

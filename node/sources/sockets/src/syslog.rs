@@ -23,7 +23,7 @@ const LAST_READS: Duration = Duration::from_millis(1_500);
 /// A stopping node ends its last reads sooner if nothing arrives for this long.
 const LAST_SILENCE: Duration = Duration::from_millis(250);
 /// How long storing a message is retried: in effect, until it succeeds. Dropping messages would only make room for
-/// later ones, which would be dropped too.
+/// later messages, which would be dropped too.
 const HOLD: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 /// Serves a connection of the port for TLS.
@@ -31,7 +31,8 @@ pub(crate) async fn encrypted(intake: &Intake, stream: TcpStream, sender: IpAddr
     let protocol = SocketProtocol::SyslogTls;
     let config = &intake.config.sockets;
     let handshake = async {
-        // Load balancers connect only to see whether the port is open.
+        // A connection that sends nothing is no error, because load balancers connect only to see whether the port is
+        // open.
         if stream.peek(&mut [0]).await? == 0 {
             return Ok(None);
         }
@@ -96,7 +97,7 @@ struct Connection<S> {
     framer: Framer,
     messages: Messages,
     has_begun: bool,
-    /// When reading ends, once the node has closed its side.
+    /// The deadline for reading. It is set when the node has closed its side of the connection.
     closing_until: Option<Instant>,
 }
 
@@ -121,8 +122,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 (None, None) => match intake.unless_idle(read).await {
                     Some(read) => read,
                     None => {
-                        // Senders consider everything that they have written as delivered. Closing this side makes them
-                        // stop, and data in transit is still read.
+                        // Senders consider everything that they have written as delivered. So close only this node's
+                        // writing side: that makes them stop, and data in transit can still be read.
                         let _closed = timeout(LAST_SILENCE, self.stream.shutdown()).await;
                         self.closing_until = Some(Instant::now() + LAST_READS);
                         continue;
@@ -164,8 +165,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 /// Stores messages that arrived at `now_ms`, however long it takes. Logs and counts those that are refused for good.
 pub(crate) async fn store(intake: &Intake, protocol: SocketProtocol, messages: &Messages, now_ms: i64) {
     let config = &intake.config;
-    // Each attempt decodes again, so that only the encoded bytes are held between attempts. With the same limits, time
-    // and fingerprint, it is the same request, and the parts that an earlier attempt has stored are recognized.
+    // Each attempt decodes again, so that only the encoded bytes are held between attempts. Every attempt uses the same
+    // limits, time and fingerprint, so it makes the same request, and the store recognizes the parts that an earlier
+    // attempt has stored.
     let limits = intake.lines.limits(&config.sockets.tenant);
     let fingerprint = rand::random::<u64>();
     let decoder = |_: &[u8], _| {

@@ -42,7 +42,8 @@ pub(crate) fn read_shard(
 #[derive(Debug)]
 pub(super) struct ScratchDir {
     dir: TempDir,
-    /// A lock that distinguishes the directory of a running command from one that an interrupted command left behind.
+    /// A lock that distinguishes the directory of a running command from a directory that an interrupted command left
+    /// behind.
     _lock: File,
 }
 
@@ -82,8 +83,8 @@ pub(super) fn scratch_dir(path: &Path) -> anyhow::Result<ScratchDir> {
     })
 }
 
-/// Sets the shard's time back to the present if it is ahead. A backup that was made while the clock was ahead would
-/// otherwise hide the samples that had expired by that clock.
+/// Sets the shard's time back to the present if it is in the future. Otherwise, a backup that was made while the clock
+/// was ahead would hide the samples that had expired according to that clock.
 fn correct_time(shard: &Shard) -> anyhow::Result<()> {
     let now_ms = SystemClock.now_ms();
     if shard.is_set_back_by(now_ms)

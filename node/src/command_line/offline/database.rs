@@ -73,8 +73,8 @@ pub(super) fn open(dir: &Path) -> anyhow::Result<Offline> {
     })
 }
 
-/// Prints what is missing from the write-ahead log and the journal. Returns the number of problems, not counting what a
-/// power cut leaves behind.
+/// Prints what is missing from the write-ahead log and the journal. Returns the number of problems. A torn tail, which
+/// a power cut leaves behind, doesn't count as a problem.
 fn look_at_ends(db: &Db, torn: Result<Vec<TornTail>, LogDamage>) -> anyhow::Result<u64> {
     let damage = match torn.map(|torn| (quorate_raft_log::check_synced(db, &torn), torn)) {
         Ok((Ok(()), torn)) => {

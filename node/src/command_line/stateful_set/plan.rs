@@ -1,7 +1,7 @@
 //! Decides whether a pod starts with `peers` or with `join`.
 //!
-//! No choice made here can bootstrap a second cluster. A node with `join` never bootstraps. `peers` names all pods, and
-//! they bootstrap only if every one of them has responded and is empty.
+//! Neither choice can bootstrap a second cluster. A node with `join` never bootstraps. `peers` names all pods, and they
+//! bootstrap only if every one of them has responded and is empty.
 
 use std::path::Path;
 use std::time::Duration;
@@ -59,7 +59,7 @@ impl Plan {
     }
 
     /// Returns the plan for an empty node, which has its certificate in `certificates`. Returns `None` if a node with
-    /// its id was removed.
+    /// the same id was removed from the cluster.
     pub(super) async fn of_empty(
         pod: &Pod,
         replicas: u64,

@@ -1,5 +1,5 @@
-//! The entries of the chart's ConfigMap that decide whether empty pods may bootstrap. They are files, because a changed
-//! argument would restart all pods.
+//! The entries of the chart's ConfigMap that decide whether empty pods may bootstrap. They are passed as files and not
+//! as arguments, because a changed argument would restart all pods.
 
 use std::io::ErrorKind;
 use std::path::Path;

@@ -10,8 +10,8 @@ use quorate_cli::pod_of;
 use quorate_cluster::{Binding, DataDir, Identity, IdentityError, StartError};
 
 const PREFIX: &str = "node-";
-/// A directory is renamed to this before it is deleted, so that a half-deleted one is never mistaken for a node's data
-/// directory.
+/// A directory is renamed to this name before it is deleted, so that a half-deleted directory is never mistaken for a
+/// node's data directory.
 const ERASING: &str = "erasing";
 const OTHERS: u32 = 0o007;
 

@@ -73,7 +73,7 @@ fn batch(series: &[Vec<(&str, &str)>]) -> Batch {
 fn every_series_goes_to_the_shard_of_its_key() {
     let bench = Bench::new();
     let names: Vec<String> = (0..100).map(|n| format!("m{n}")).collect();
-    // The labels are sent unsorted. Their order is kept in the request, but doesn't affect the series' key.
+    // The labels are sent unsorted. Their order doesn't affect the shard key.
     let series: Vec<_> = names
         .iter()
         .map(|n| vec![("job", "a"), ("__name__", n.as_str())])

@@ -78,7 +78,7 @@ fn integration(kind: &str, mut fields: Fields<'_>, references: &mut References<'
     let mut secrets = Keys::new();
     for (_, field, key) in SECRETS.into_iter().filter(|(of, ..)| *of == kind) {
         let value = references.secret(&mut fields, field);
-        // Remove a trailing line feed, which a Secret has if it was made with `echo`.
+        // URLs are trimmed, because a Secret that was made with `echo` ends in a line feed.
         let value = value.map(|value| {
             if key.ends_with("url") {
                 value.trim().to_owned()

@@ -41,7 +41,8 @@ impl Files {
 
 pub(crate) struct Dashboards {
     api: Arc<dyn DashboardApi>,
-    /// The hash of each copy's text, by tenant and revision, so that a comparison doesn't read them all.
+    /// A cache of the hash of each copy's text, by tenant and revision, so that a comparison doesn't have to read all
+    /// copies.
     hashes: Mutex<HashMap<String, HashMap<u64, u64>>>,
 }
 

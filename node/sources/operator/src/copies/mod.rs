@@ -33,7 +33,7 @@ pub(crate) type Problems = BTreeMap<Name, Findings>;
 /// Where the objects of one kind are copied to.
 pub(crate) trait Destination {
     const KIND: Kind;
-    /// What is copied of one object.
+    /// The content that is copied from one object.
     type Content;
 
     fn read(name: &Name, spec: Value, inputs: &Inputs<'_>) -> Parsed<Self::Content>;
@@ -49,8 +49,8 @@ pub(crate) trait Destination {
     async fn apply(&self, tenant: &str, changes: Differences<Self::Content>) -> Result<Problems, ApiError>;
 }
 
-/// Returns the changes that make `copies` match `wanted`. The deletions of copies without an object come first, and
-/// then the objects whose copies are missing or fail `is_equal`.
+/// Returns the changes that make `copies` match `wanted`. The deletions of copies that have no object come first. They
+/// are followed by the objects whose copy is missing, or differs according to `is_equal`.
 fn differences<C, S>(
     wanted: &Contents<C>,
     copies: &BTreeMap<Name, S>,
@@ -65,12 +65,13 @@ fn differences<C, S>(
     gone.map(|name| (name.clone(), None)).chain(changed).collect()
 }
 
-/// What a destination should have.
+/// The copies that a destination should have.
 struct DesiredCopies<C> {
     tenants: BTreeMap<String, Contents<C>>,
     /// The [digest](crate::object::Object::digest) of each wanted object.
     digests: BTreeMap<Name, u64>,
-    /// The namespaces whose objects are not known for sure, so their copies stay as they are. An empty name stands for all.
+    /// The namespaces whose objects are not known for sure. Their copies stay as they are. An empty name stands for all
+    /// namespaces.
     uncertain: BTreeSet<String>,
 }
 
@@ -93,7 +94,7 @@ pub(crate) struct Copies<D: Destination> {
 }
 
 impl<D: Destination> Copies<D> {
-    /// Rereads the objects that have changed, or whose sources have. Returns whether there were any.
+    /// Rereads the objects that have changed, or whose sources have changed. Returns whether any object was reread.
     pub(crate) fn update(&mut self, inputs: &Inputs<'_>) -> bool {
         self.entries.update(&[D::KIND], inputs, |(_, name), _, spec| {
             let parsed = D::read(name, spec, inputs);
@@ -115,7 +116,7 @@ impl<D: Destination> Copies<D> {
             .watches(D::KIND)
             .filter(|(_, watch)| !store.is_certain(D::KIND, watch));
         let mut uncertain = BTreeSet::from_iter(stale.map(|(namespace, _)| namespace.to_owned()));
-        // If no watch is certain, all copies are kept, even those of namespaces that are no longer watched.
+        // If no watch is known to be current, all copies are kept, even those of namespaces that are no longer watched.
         if store
             .watches(D::KIND)
             .all(|(_, watch)| !store.is_certain(D::KIND, watch))

@@ -101,7 +101,8 @@ impl Destination for Rules {
     async fn apply(&self, tenant: &str, changes: Differences<Vec<RuleGroup>>) -> Result<Problems, ApiError> {
         let mut refused = Problems::new();
         if self.apply_all(tenant, &changes).await?.is_some() {
-            // An object that exceeds a limit must not stop the others.
+            // The changes were refused together, so try each one alone. An object that exceeds a limit must not block
+            // the other objects.
             for change in &changes {
                 let why = self.apply_all(tenant, std::slice::from_ref(change)).await?;
                 refused.extend(why.map(|why| (change.0.clone(), Findings::refusal(vec![why]))));
@@ -149,8 +150,8 @@ fn require_scraped_jobs(spec: &mut Value) {
     }
 }
 
-/// Returns a selector for the series that an alert needs in order not to fire falsely. That is the `up` series of the
-/// job whose absence it reports, or the metric by which it exempts some volume claims.
+/// Returns a selector for the series without which an alert would fire falsely. For an alert about an absent job, that
+/// is the job's `up` series. For an alert about volume claims, it is the metric by which the alert exempts some claims.
 fn needed_series(expr: &str) -> Option<&str> {
     const ACCESS_MODES: &str = "kube_persistentvolumeclaim_access_mode";
     match expr.strip_prefix("absent(") {

@@ -6,7 +6,7 @@ use crate::object::Kind;
 use crate::selection::Selection;
 use crate::spec::Fields;
 
-/// The most endpoints of one monitor.
+/// The maximum number of endpoints of one monitor.
 const MAX_ENDPOINTS: usize = 256;
 
 /// The fields of an endpoint that are copied to its job, each with its key in the job.

@@ -66,7 +66,7 @@ impl Owner<'_> {
     };
 }
 
-/// What the fields of a monitor are read with.
+/// The context that is needed to read the fields of a monitor.
 struct Context<'a> {
     name: &'a Name,
     owner: Owner<'a>,
@@ -115,7 +115,7 @@ pub(crate) fn read(
     })
 }
 
-/// A job that is written, but not yet checked.
+/// A job that has been generated, but not validated yet.
 struct Draft {
     /// The path of the job's fields in the monitor.
     path: String,
@@ -226,8 +226,8 @@ fn read_job(job: &Keys, config: &Config, may_name_files: bool) -> Result<(FedJob
     if may_name_files {
         folders = config.scrape.folders();
     }
-    // Allow the service account's folder. For an untrusted object with `kubernetes_sd_configs`, it was checked earlier
-    // that no field of its own names a file.
+    // Allow the service account's folder, which `kubernetes_sd_configs` needs. This is safe even for an untrusted
+    // object, because an earlier check made sure that none of the object's own fields names a file.
     if may_name_files || job.contains_key("kubernetes_sd_configs") {
         folders.push(ACCOUNT.into());
     }

@@ -58,8 +58,8 @@ impl TargetLabels {
                 "endpointslice"
             };
             let sources = ["kind", "name"].map(|part| meta(&format!("{prefix}_address_target_{part}")));
-            // The operator has a similar rule for the label `pod`. It is left out, because the operator's next rule for
-            // that label always overwrites it.
+            // The Prometheus operator has a similar rule for the label `pod`. That rule is left out here, because the
+            // operator's next rule for `pod` always overwrites its result.
             rules.push(json!({"source_labels": sources, "regex": "Node;(.*)", "target_label": "node"}));
             rules.push(copy("service_name", "service"));
         }
@@ -140,7 +140,7 @@ pub(super) fn own_relabelings(endpoint: &mut Fields<'_>, key: &str) -> Vec<(Stri
     let rules = endpoint.sections(key).into_iter().map(|mut fields| {
         let mut rule = Keys::new();
         fields.rename(&OF_RULE, &mut rule);
-        // For these two, an empty text differs from the default.
+        // For these two keys, an empty text is kept, because it differs from the default.
         for key in ["separator", "replacement"] {
             rule.extend(fields.take_exactly(key).map(|value| (key.to_owned(), value)));
         }
@@ -159,7 +159,7 @@ pub(super) fn copy(source: &str, target: &str) -> Value {
     json!({"source_labels": [meta(source)], "target_label": target})
 }
 
-/// Copies a label of a pod or a service, if it has one.
+/// Returns a rule that copies a label of a pod or a service, if the object has that label.
 fn copy_label(kind: &str, label: &str, target: &str) -> Value {
     let source = meta(&format!("{kind}_label_{}", sanitized(label)));
     json!({"source_labels": [source], "regex": "(.+)", "target_label": target})

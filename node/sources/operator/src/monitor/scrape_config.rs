@@ -109,7 +109,7 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
     for (field, key) in SECRETS {
         put(&mut keys, key, context.references.secret(&mut fields, field));
     }
-    // The keys within `nodeMeta` are the user's, so they aren't converted to snake case.
+    // The keys within `nodeMeta` are chosen by the user, so they aren't converted to snake case.
     put(&mut keys, "node_meta", fields.take("nodeMeta"));
     fields.finish_into(&mut keys);
     let mut entry = Value::Object(keys);
@@ -130,7 +130,7 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
 
 fn names_file(entry: &Value) -> bool {
     let mut entry = entry.clone();
-    // The keys within `node_meta` belong to Consul's nodes, and name no files.
+    // Ignore `node_meta`: its keys are metadata of Consul's nodes, and never name files.
     entry["node_meta"] = Value::Null;
     file_key(&to_yaml(&entry)) != Ok(None)
 }

@@ -1,4 +1,4 @@
-//! Reads which objects a monitor selects, within what its namespace may see.
+//! Reads which objects a monitor selects, limited to the objects that the monitor's namespace may see.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub(super) fn of_ingresses(ingress: &mut Fields<'_>, context: &Context<'_>) -> S
     }
 }
 
-/// Reads which Services a ServiceMonitor selects, or which pods a PodMonitor does.
+/// Reads which Services a ServiceMonitor selects, or which pods a PodMonitor selects.
 pub(super) fn of_endpoints(spec: &mut Fields<'_>, kind: Kind, context: &Context<'_>) -> Selection {
     let mut role = Resource::Pod;
     let config = context.config;

@@ -1,4 +1,4 @@
-//! Reads the fields of an object one by one, so that those which are never read can be named.
+//! Reads the fields of an object one by one, so that the fields that are never read can be reported as unknown.
 
 use std::cell::RefCell;
 
@@ -56,7 +56,7 @@ impl<'a> Fields<'a> {
         self.entries.remove(key).filter(|value| !value.is_null())
     }
 
-    /// Takes a value. As for the operator, an empty text counts as absent.
+    /// Takes a value. As in the Prometheus operator, an empty text counts as absent.
     pub(crate) fn take(&mut self, key: &str) -> Option<Value> {
         self.take_exactly(key).filter(|value| *value != "")
     }

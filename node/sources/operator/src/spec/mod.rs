@@ -1,4 +1,4 @@
-//! Reads the `spec` of an object into the keys that Prometheus and Alertmanager have for its fields.
+//! Converts the fields in the `spec` of an object to the corresponding keys of Prometheus and Alertmanager.
 
 mod fields;
 mod references;

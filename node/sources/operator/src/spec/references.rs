@@ -10,7 +10,7 @@ use crate::secrets::{Secrets, Source, SourceKind};
 /// The maximum number of Secrets and ConfigMaps of one object. Every node reads each of them periodically.
 const MAX_SOURCES: usize = 64;
 
-/// Reads what one object refers to. All Secrets and ConfigMaps are those of its own namespace.
+/// Resolves the references of one object. An object can refer only to Secrets and ConfigMaps in its own namespace.
 pub(crate) struct References<'a> {
     namespace: &'a str,
     may_name_files: bool,
@@ -199,7 +199,7 @@ impl<'a> References<'a> {
     fn value(&mut self, mut reference: Fields<'_>, kind: SourceKind) -> Option<String> {
         let name = reference.text("name").unwrap_or_default();
         let key = reference.text("key").unwrap_or_default();
-        // Programs in Go write an empty reference where there is none.
+        // An empty reference counts as absent, because programs in Go write one when the field isn't set.
         if name.is_empty() && key.is_empty() {
             return None;
         }

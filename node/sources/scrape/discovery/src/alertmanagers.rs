@@ -1,4 +1,5 @@
-//! Finds the Alertmanagers of a set as targets are found, and reaches them with the set's HTTP settings.
+//! Discovers the Alertmanagers of a set in the same way as scrape targets, and connects to them with the set's HTTP
+//! settings.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,10 +20,10 @@ use crate::options::ScrapeOptions;
 use crate::target_labels::{SCHEME, TargetError, checked_scheme};
 
 const PATH: &str = "__alerts_path__";
-/// The most Alertmanagers of a set that get alerts, each of which has a queue. Also the most dropped ones that are
-/// shown.
+/// The maximum number of Alertmanagers in a set that get alerts. Each of them has a queue. This is also the maximum
+/// number of dropped Alertmanagers that are shown.
 const MAX_ALERTMANAGERS: usize = 100;
-/// The largest response. It may be long, because it names each alert that was refused.
+/// The maximum size of a response. A response may be long, because it names each alert that was refused.
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
 /// The Alertmanagers of a set, after discovery and relabeling.
@@ -32,7 +33,7 @@ pub struct FoundAlertmanagers {
     pub active: BTreeSet<String>,
     /// The URLs of the Alertmanagers that relabelling has dropped.
     pub dropped: Vec<String>,
-    /// Why some may be missing.
+    /// The reasons why some Alertmanagers may be missing.
     pub problems: Vec<String>,
 }
 
@@ -55,8 +56,8 @@ impl AlertmanagerDiscovery {
             |source: &Arc<_>| Discovery::start(Arc::clone(source), options.clone(), failures.clone(), health);
         let running: Vec<_> = set.sources.iter().map(start).collect();
         let mut updates: Vec<_> = running.iter().map(|discovery| discovery.updates()).collect();
-        // A source may have published its targets already, on another thread, and a static source never publishes
-        // again.
+        // Mark the sources that have already published targets as changed. A source may have done so on another thread,
+        // and a static source never publishes again.
         for answered in updates.iter_mut().filter(|source| source.borrow().is_some()) {
             answered.mark_changed();
         }

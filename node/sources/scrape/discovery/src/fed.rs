@@ -15,7 +15,7 @@ pub struct FedJob(pub Arc<Job>);
 
 impl FedJob {
     /// Reads a `prometheus.yml` with one job, and returns the job and its warnings. Warnings and errors show no
-    /// secrets, and have no line and column because users never see that text. No file is opened.
+    /// secrets. They have no line and column, because users never see the generated file. No file is opened.
     pub fn read(text: &str, reading: &Reading) -> Result<(FedJob, Vec<String>), Vec<String>> {
         let config = ScrapeConfig::read(text, reading)
             .map_err(|diagnostics| diagnostics.into_iter().map(|it| it.what).collect::<Vec<_>>())?;
@@ -33,7 +33,7 @@ impl FedJob {
 #[derive(Clone)]
 pub struct TargetFeed {
     updates: watch::Sender<Option<Arc<Discovered>>>,
-    /// What a job follows to get these targets.
+    /// The discovery that a job subscribes to in order to get these targets.
     pub discovery: Arc<Discovery>,
 }
 

@@ -41,7 +41,8 @@ pub enum HttpError {
     Status(StatusCode),
 }
 
-/// An HTTP client that is built at its first use, and again after a failure, because its certificates may appear later.
+/// An HTTP client that is built at its first use. If building it fails, the next use tries again, because its
+/// certificate files may appear later.
 #[derive(Debug, Clone)]
 pub struct HttpClient {
     /// The keys that the client is built from.
@@ -224,7 +225,7 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     {
         Ok(done) => done,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // The runtime is shutting down.
+        // The runtime is shutting down, so wait until this task is dropped.
         Err(Err(_)) => std::future::pending().await,
     }
 }

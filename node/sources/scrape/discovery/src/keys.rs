@@ -50,7 +50,7 @@ pub struct Reading {
     pub folder: PathBuf,
     /// The folders that files have to be in. With `None`, they may be anywhere.
     pub allowed: Option<Vec<PathBuf>>,
-    /// Whether logins and certificates are checked now. Otherwise their errors show at the targets that need them.
+    /// Whether logins and certificates are checked now. If not, their errors are shown at the targets that need them.
     pub checks_logins: bool,
     /// Looks up the variables that external labels may name. With `None`, they may name none.
     pub environment: Option<fn(&str) -> Option<String>>,
@@ -95,7 +95,7 @@ pub(crate) fn read_file_within(
     max_bytes: usize,
     limit: &'static str,
 ) -> Result<String, FileError> {
-    // Opening a pipe would block for ever.
+    // Check the type of the file first, because opening a pipe would block for ever.
     let about = path.metadata()?;
     if !about.is_file() || about.len() > max_bytes as u64 {
         return Err(FileError::Unsuitable { limit, max_bytes });

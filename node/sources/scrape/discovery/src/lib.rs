@@ -1,9 +1,10 @@
 //! Reads Prometheus's `scrape_configs`, and finds their targets.
 //!
-//! The file's section `alerting` is read here too, since Alertmanagers are found and reached as targets are.
+//! The file's section `alerting` is read here too, since Alertmanagers are discovered and connected to in the same way
+//! as targets.
 //!
-//! This is a crate of its own so that it can be compiled without optimisation. What runs for each scrape or sample
-//! belongs in `quorate-scrape`, or is generic or `#[inline]` and thus compiled there.
+//! This is a crate of its own so that it can be compiled without optimisation. Code that runs for each scrape or sample
+//! belongs in `quorate-scrape`, or must be generic or `#[inline]` so that it is compiled there.
 
 mod alertmanagers;
 mod config;

@@ -9,11 +9,12 @@ pub struct ScrapeOptions {
     pub node: u64,
     /// The largest scrape body after decompression, and the largest response of service discovery.
     pub max_body_bytes: usize,
-    /// The most samples in one scrape, before relabelling.
+    /// The maximum number of samples in one scrape, before relabelling.
     pub max_samples: usize,
-    /// The most targets in one job.
+    /// The maximum number of targets in one job.
     pub max_targets_per_job: usize,
-    /// The most targets that the scraper connects to; each keeps a connection open. Further targets count as down.
+    /// The maximum number of targets that the scraper connects to. Each target keeps a connection open. Further targets
+    /// count as down.
     pub max_connections: usize,
     /// The name server for `dns_sd_configs`. `None` uses those of `/etc/resolv.conf`.
     pub dns_server: Option<SocketAddr>,

@@ -9,7 +9,7 @@ pub const INTERVAL: &str = "__scrape_interval__";
 /// The label with a target's scrape timeout.
 pub const TIMEOUT: &str = "__scrape_timeout__";
 
-/// Why the labels of a target or an Alertmanager, after relabeling, name nothing that can be reached.
+/// Why the labels of a target or an Alertmanager, after relabeling, don't describe a valid endpoint.
 #[derive(Debug, thiserror::Error)]
 pub enum TargetError {
     /// The address is malformed.

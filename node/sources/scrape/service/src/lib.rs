@@ -35,8 +35,8 @@ use crate::backend::ClusterBackend;
 /// How long another node may take to respond.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_DIAGNOSTICS: usize = 20;
-/// The prefix of the problems that `/api/v1/alertmanagers` shows. It is needed because nodes send each other these
-/// problems in the same list as those of scraping.
+/// The prefix that marks the problems that `/api/v1/alertmanagers` shows. It is needed because nodes send each other
+/// these problems and the problems of scraping in one list.
 const ALERTING: &str = "alerting: ";
 
 /// Starts to scrape the targets that this node owns.
@@ -63,7 +63,8 @@ pub struct Scraping {
     reading: Reading,
     /// The configurations that the scraper and the Alertmanagers run with.
     applied: Mutex<Arc<ScrapeTexts>>,
-    /// The runtime for new tasks. A thread outside of it may be the first to see a change.
+    /// The runtime for new tasks. The handle is needed because a thread outside of the runtime may be the first to see
+    /// a change.
     runtime: tokio::runtime::Handle,
     /// By tenant, why this node can't use a configuration that another node has accepted.
     unusable: Mutex<BTreeMap<String, String>>,
@@ -103,8 +104,8 @@ impl Scraping {
         self.scraper.clone()
     }
 
-    /// Stores the scrapes that are waiting to share a round of replication, and turns that waiting off. A shutdown
-    /// calls this while the node still leads its groups.
+    /// Stores the scrapes that are waiting to share a round of replication, and makes later scrapes skip that wait. A
+    /// shutdown calls this while the node still leads its groups.
     pub async fn end_waits(&self) {
         self.scraper.end_waits().await;
     }
@@ -287,7 +288,7 @@ impl ScrapeApi for Scraping {
                 return Err(ApiError::new(ErrorCode::BadData, what));
             }
             let text = ScrapeText(config.text().into());
-            // With its YAML anchors expanded, the text may have become too long.
+            // Check the text again, because it may have become too long when its YAML anchors were expanded.
             self.read(&text.0, false)?;
             if !self.documents.supports(level::NEWER_FILES)
                 && let Some(feature) = off_worker(true, || newer_feature(&text.0))

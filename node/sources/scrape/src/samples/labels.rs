@@ -98,7 +98,7 @@ impl Sampler {
     }
 }
 
-/// Converts an error into one that stops the parser, which passes the message on.
+/// Converts an error into an error that stops the parser. The parser passes the message on.
 pub(super) fn refused(error: ScrapeError) -> ExpositionError {
     ExpositionError::Refused(error.to_string())
 }

@@ -50,11 +50,11 @@ pub(crate) struct Scrape {
     pub live: Arc<HashSet<Labels>>,
     /// Whether some series have another `job` or `instance` than the target.
     pub has_foreign_series: bool,
-    /// Whether the live series are those of the scrape before.
+    /// Whether the live series are the same as in the previous scrape.
     pub has_same_series: bool,
     /// Why the target counts as down.
     pub error: Option<ScrapeError>,
-    /// What was left out, although the target is up.
+    /// A description of the data that was left out although the target is up.
     pub warning: Option<String>,
     pub scraped: usize,
     kept: usize,
@@ -102,7 +102,7 @@ pub(crate) struct Sampler {
     layout: Option<Layout>,
     /// How often parsing has begun. A scrape may take two passes.
     passes: u64,
-    /// The sizes of the last scrape, for which the next one reserves memory.
+    /// The sizes of the last scrape. The next scrape uses them to reserve memory.
     body_bytes: usize,
     samples_bytes: usize,
     /// Whether [`Sampler::read_small`] could have read the last scrape.
@@ -136,8 +136,8 @@ impl Sampler {
         }
     }
 
-    /// Returns the samples of an exposition, and stale markers for the series of `before` that it lacks. An exposition
-    /// with any error yields no samples.
+    /// Returns the samples of an exposition, and stale markers for the series in `before` that the exposition lacks. An
+    /// exposition with any error yields no samples.
     pub(crate) fn read(
         &mut self,
         exposition: Result<Exposition, ScrapeError>,
@@ -202,9 +202,9 @@ impl Sampler {
         scrape
     }
 
-    /// Drops the scrape's metadata unless it has changed, because storing it means writing to many shards. Metadata is
-    /// read only after a scrape with new series or an error. Every `SCRAPES_PER_METADATA` scrapes, it is read and
-    /// stored regardless.
+    /// Drops the scrape's metadata unless it has changed, because storing metadata means writing to many shards.
+    /// Normally, metadata is read only after a scrape with new series or an error. Once every `SCRAPES_PER_METADATA`
+    /// scrapes, it is read and stored even if nothing has changed.
     fn drop_unchanged_metadata(&mut self, scrape: &mut Scrape) {
         if self.reads_metadata {
             let hash = xxhash_rust::xxh3::xxh3_64(&scrape.metadata.all().concat());

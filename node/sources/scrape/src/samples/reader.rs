@@ -21,7 +21,8 @@ use crate::messages::Requests;
 use crate::resolution::{fit, with_value};
 use crate::target::NAME;
 
-/// Labels repeat in every series, so the samples of an exposition may take up to this many times `max_body_bytes`.
+/// The encoded samples of an exposition may take at most `max_body_bytes` times this factor. They can be larger than
+/// the body, because the target's labels are repeated in every series.
 const MAX_GROWTH: usize = 8;
 
 /// An exposed sample, or a histogram that was converted from several.
@@ -88,8 +89,8 @@ struct Reader<'a> {
     before: &'a HashSet<Labels>,
     scrape: Scrape,
     live: HashSet<Labels>,
-    /// Initially the layout of the last scrape. While the body is parsed, it is the layout of the current scrape, or
-    /// `None` once that scrape can't have one.
+    /// Initially the layout of the last scrape. While the body is parsed, it is the layout of the current scrape. It
+    /// becomes `None` if the current scrape turns out to be unsuitable for a layout.
     layout: Option<Layout>,
     /// The metadata of the current family. It is stored with the first sample that is kept.
     family: Option<MetricMetadata>,
@@ -139,8 +140,8 @@ impl Reader<'_> {
     /// Reads a body that differs from the last one only in its values. Returns `None` if the body has to be read in
     /// full.
     fn read_values(&self, last: &Layout, body: &[u8], format: ExpositionFormat) -> Option<Scrape> {
-        // Read in full if metadata is due, or if the layout's scrape isn't the last one that was stored. In that case,
-        // series of the stored scrape may need stale markers.
+        // Read in full if metadata is due. Also read in full if the layout doesn't come from the last stored scrape,
+        // because series of that scrape may need stale markers.
         if self.sampler.reads_metadata || !std::ptr::eq(self.before, Arc::as_ptr(&last.live)) {
             return None;
         }
@@ -241,7 +242,7 @@ impl Reader<'_> {
         self.check_size().map_err(refused)?;
         let sampler = &mut *self.sampler;
         let scrape = &mut self.scrape;
-        // Nobody sees this error, because the exposition is read again.
+        // Nobody sees this error: it only stops the parser, and the exposition is then read again.
         let not_small = || ExpositionError::Refused(String::new());
         if self.only_small && scrape.samples.bytes() > SMALL_SAMPLES_BYTES {
             return Err(not_small());

@@ -1,4 +1,4 @@
-//! Reads what earlier owners have stored of a target.
+//! Reads the samples that earlier owners of a target have stored.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,8 +25,8 @@ impl ScrapeLoop {
             return Ok(());
         };
         // If the last sample isn't at the start of one of this target's cycles, another target with the same labels
-        // wrote it. Prefer a recent cycle of this target. If there is none, this target may be replacing the other, so
-        // the other's sample counts.
+        // wrote it. Prefer a recent cycle of this target. If there is no such cycle, this target may be replacing the
+        // other target, so the other target's sample is used.
         if !self.target.is_cycle_start(last.time_ms) {
             let newest_ms = self.target.cycle_ms(last.time_ms);
             for cycle_ms in [0, 1, 2].map(|cycles| newest_ms - cycles * self.target.interval_ms) {
@@ -44,8 +44,9 @@ impl ScrapeLoop {
         Ok(())
     }
 
-    /// Returns the series of the last cycle up to `until_ms`, without the report series. If in doubt, it returns none.
-    /// A missing stale marker only ends a series some minutes late, but a wrong marker leaves a gap in a graph.
+    /// Returns the series of the last cycle up to `until_ms`, without the report series. If the series are uncertain,
+    /// the result is empty. That is the safer choice: a missing stale marker only ends a series some minutes late, but
+    /// a wrong marker leaves a gap in a graph.
     pub(super) async fn live_series(
         &self,
         sampler: &Sampler,
@@ -67,8 +68,8 @@ impl ScrapeLoop {
             .map(|stored| stored.labels.clone())
             .filter(|series| !sampler.report.contains(series))
             .collect();
-        // More series than the scrape kept mean that a rule or another target has written at the same timestamp. It is
-        // then unknown which series are this target's.
+        // If there are more series than the scrape kept, a rule or another target has written at the same timestamp. It
+        // is then unknown which series belong to this target.
         if live.len() as f64 <= kept.value {
             Arc::new(live)
         } else {
@@ -90,7 +91,8 @@ impl ScrapeLoop {
         let is_of_other = found
             .iter()
             .any(|stored| stored.labels == kept && !self.target.is_cycle_start(stored.time_ms));
-        // The series of a target that this one replaces are taken over, but not those of one that runs beside it.
+        // This target takes over the series of a target that it replaces, but not the series of a target that runs
+        // beside it.
         if !is_of_other || (!self.target.is_cycle_start(last_ms) && !self.shares_labels()) {
             return Ok(found);
         }

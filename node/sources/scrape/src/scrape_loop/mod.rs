@@ -2,14 +2,14 @@
 //!
 //! Cycles start at the same times on all nodes, and samples carry that time. The owner scrapes the target and then
 //! *claims* the cycle by storing `scrape_duration_seconds`: the first value at a timestamp wins, and a second writer
-//! gets a conflict. Then it stores the samples, `up` last. So the stored series hold all that a new owner has to know:
-//! `up` gives the last cycle, and the samples at that time give the live series. Targets with equal labels
+//! gets a conflict. Then the owner stores the samples, with `up` last. So the stored series hold all that a new owner
+//! has to know: `up` gives the last cycle, and the samples at that time give the live series. Targets with equal labels
 //! share `up`, and are distinguished by the times of their cycles.
 //!
-//! Once an owner has stored some cycles in a row, it stores the claim and the samples in one write, which succeeds only
-//! in its term. That write precedes whatever a later owner stores, so it can't come between the later owner's claim and
-//! samples. A target that replaces this one in a reload has the same term, so those two targets still store the claim
-//! and the samples in separate steps.
+//! After an owner has stored some cycles in a row, it stores the claim and the samples in one write, which succeeds
+//! only during the owner's term. That write precedes whatever a later owner stores, so it can't come between the later
+//! owner's claim and samples. The term gives no such protection when a reload replaces a target, because the old and
+//! the new target have the same term. So those two targets still store the claim and the samples in separate steps.
 
 mod history;
 mod retry;
@@ -41,7 +41,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub(crate) struct LoopConfig {
     pub job: Arc<Job>,
-    /// If it is set, the target counts as down without a request.
+    /// If this is set, the job has too many targets, and the target counts as down without being scraped.
     pub target_limit: Option<TargetLimitExceeded>,
 }
 
@@ -147,9 +147,10 @@ impl ScrapeLoop {
         self.stored_in_a_row = 0;
         let interval_ms = self.target.interval_ms;
         let current_ms = self.target.cycle_ms(self.shared.backend.now_ms());
-        // If one of the last two cycles is stored, fill the current one, because a late sample is better than a gap.
-        // Two cycles count because the previous one may still be under way. A new target waits for its first cycle
-        // instead. If the last cycle can't be read, try the current one anyway, and let the claim decide.
+        // Decide whether to fill the current cycle, that is, to scrape for it although it has already begun. Fill it if
+        // one of the last two cycles is stored, because a late sample is better than a gap. Two cycles are considered
+        // because the previous cycle may still be under way. A new target waits for its first cycle instead. If the
+        // last cycle can't be read, try the current cycle anyway, and let the claim decide.
         let is_in_doubt = self.load_last_cycle(self.grace()).await.is_err();
         let is_open = [1, 2]
             .map(|cycles| Some(current_ms - cycles * interval_ms))
@@ -173,9 +174,10 @@ impl ScrapeLoop {
                 () = sleep(duration((cycle_ms - self.shared.backend.now_ms()).min(interval_ms))) => {}
             }
             let now_ms = self.shared.backend.now_ms();
-            // Skip the cycle if an equal target of another job has appeared meanwhile and keeps these cycle times.
+            // Skip the cycle if an equal target of another job has appeared meanwhile and has priority for these cycle
+            // times.
             if now_ms >= cycle_ms && (self.target.is_moved || !self.is_outranked()) {
-                // A cycle that is over stays empty, because what the target shows now wasn't true then.
+                // A cycle that is over stays empty, because the target's current values would be wrong for that time.
                 let missed = (now_ms - cycle_ms) / interval_ms;
                 self.shared.metrics.missed.inc_by(missed.unsigned_abs());
                 cycle_ms += missed * interval_ms;
@@ -198,8 +200,8 @@ impl ScrapeLoop {
         let key = self.key.clone();
         let end_ms = cycle_ms + self.target.interval_ms;
         let taken_over = watch::Sender::new(false);
-        // The next owner fills only the cycle that is open when it takes over. If this cycle is over by then, this node
-        // has to finish it.
+        // The next owner fills only the cycle that is open when it takes over. If this cycle is over before the
+        // takeover, this node has to finish storing it.
         let watching = async {
             shared.term_other_than(&key, term).await;
             taken_over.send_replace(shared.backend.now_ms() < end_ms);
@@ -277,7 +279,8 @@ impl ScrapeLoop {
         let (exposition, before) =
             tokio::join!(exposition, self.live_series(&sampler, before_ms, self.grace()));
         let shared = self.shared.clone();
-        // Waking another thread would cost about as much as reading a small exposition.
+        // A small exposition is read on this thread, because waking another thread would cost about as much as reading
+        // it.
         let small = exposition
             .as_ref()
             .ok()
@@ -309,7 +312,7 @@ impl ScrapeLoop {
     }
 
     /// Whether another job has an equal target with a lower `rank`. That target keeps the usual cycle times, so this
-    /// one needs different ones.
+    /// target needs different times.
     fn is_outranked(&self) -> bool {
         let name = (self.key.tenant.clone(), self.key.claim.clone());
         let outranks = |other: &Arc<Target>| other.rank < self.target.rank && other.id() == self.target.id();

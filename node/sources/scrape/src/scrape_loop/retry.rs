@@ -21,8 +21,8 @@ pub(super) enum StoreError {
     OwnerChanged,
 }
 
-/// Runs `writes`, but gives up half of `grace` after `takeover` completes, because the next owner will finish the
-/// cycle.
+/// Runs `writes`. After `takeover` completes, the writes get half of `grace` and are then abandoned, because the next
+/// owner will finish the cycle.
 pub(super) async fn until_replaced<T>(
     takeover: impl Future,
     grace: Duration,

@@ -22,7 +22,7 @@ pub(crate) struct Shared {
     pub metrics: ScrapeMetrics,
     pub(super) connections: Arc<Semaphore>,
     pub(super) reads: Semaphore,
-    /// The permits to parse. There is one for each core, because more would only hold more bodies in memory.
+    /// The permits for parsing. There is one per core, because more permits would only keep more bodies in memory.
     pub(super) parsers: Semaphore,
     pub aligner: WriteAligner,
     pub(super) same_labels: Mutex<SameLabels>,

@@ -19,13 +19,13 @@ use crate::messages::Requests;
 use crate::samples::{Sampler, Scrape, UP};
 use crate::values::{Samples, Values};
 
-/// How often stored samples are read while this node waits for another one.
+/// How often stored samples are polled while this node waits for another node.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// After this many cycles in a row, a whole interval has passed since the takeover, so no previous owner claims the
-/// next cycle.
+/// The number of consecutive stored cycles after which this node is the only writer. A whole interval has then passed
+/// since the takeover, so no previous owner claims the next cycle.
 const CYCLES_TO_SETTLE: u32 = 2;
 
-/// What became of the samples of a cycle.
+/// The outcome of writing the samples of a cycle.
 enum Written {
     All,
     /// The storage has refused some of the samples permanently.
@@ -41,8 +41,8 @@ impl From<Option<Refusal>> for Written {
 }
 
 impl ScrapeLoop {
-    /// Scrapes the target and stores the cycle. Returns `false` if another node has stored the cycle, or will.
-    /// `taken_over` becomes `true` if a new owner is going to fill the cycle.
+    /// Scrapes the target and stores the cycle. Returns `false` if another node has stored the cycle, or is going to
+    /// store it. `taken_over` becomes `true` if a new owner is going to fill the cycle.
     pub(super) async fn scrape_and_store(
         &mut self,
         outcome: &mut LastScrape,
@@ -54,7 +54,7 @@ impl ScrapeLoop {
         let cycle_ms = outcome.time_ms;
         let began = Instant::now();
         // The previous owner may still be storing the previous cycle. That cycle's series determine which series need a
-        // stale marker in this one.
+        // stale marker in the current cycle.
         let follows_late_cycle =
             self.live.is_none() && self.last_ms == Some(cycle_ms - 2 * self.target.interval_ms);
         let mut scrape = self.scrape(cycle_ms).await;
@@ -117,7 +117,7 @@ impl ScrapeLoop {
             .or(refusal.map(|refusal| refusal.why))
             .or(scrape.warning)
             .unwrap_or_default();
-        // Metadata goes to other shards, which must not hold this target up.
+        // Metadata goes to other shards. Its write has a timeout, so that those shards can't hold this target up.
         let stored = timeout(
             grace,
             until_replaced(takeover(), grace, self.store(&scrape.metadata)),
@@ -131,8 +131,8 @@ impl ScrapeLoop {
 
     /// Stores the claim and the samples in one write. Returns [`Written::Nothing`] if that isn't safe, or has failed.
     async fn store_at_once(&self, claim: &Values, scrape: &Scrape, term: Option<u64>) -> Written {
-        // The series must be unchanged: if another node has stored the cycle after all, each of them already has a
-        // value or a marker there.
+        // The set of series must be unchanged. Then this write is harmless if another node has stored the cycle after
+        // all, because each series already has a value or a stale marker at this timestamp.
         if self.stored_in_a_row < CYCLES_TO_SETTLE || !scrape.has_same_series || self.shares_labels() {
             return Written::Nothing;
         }
@@ -177,7 +177,8 @@ impl ScrapeLoop {
         }
     }
 
-    /// Waits for the cycle before `cycle_ms`, and stores stale markers for its series that aren't `live` any more.
+    /// Waits until the cycle before `cycle_ms` is stored. Then stores stale markers for the series of that cycle that
+    /// aren't in `live`.
     async fn end_late_series(
         &self,
         cycle_ms: i64,
@@ -186,8 +187,9 @@ impl ScrapeLoop {
     ) -> Result<(), StoreError> {
         let up = self.target.series(UP);
         let before_ms = cycle_ms - self.target.interval_ms;
-        // The time to wait, counted from the start of this cycle. The previous owner began its scrape before that,
-        // takes about as long as this node did, and may itself have had to wait for an abandoned claim.
+        // The time to wait, counted from the start of this cycle. The previous owner began its scrape before that
+        // start. Its scrape takes about as long as this node's scrape did, and it may itself have had to wait for an
+        // abandoned claim.
         let wait_ms = (scrape_took + self.grace() + 2 * POLL_INTERVAL).as_millis() as i64;
         while !self.has(&up, before_ms, self.grace()).await? {
             if self.shared.backend.now_ms() >= cycle_ms + wait_ms.min(self.target.interval_ms) {
@@ -206,7 +208,7 @@ impl ScrapeLoop {
         self.store(&markers).await.map(drop)
     }
 
-    /// Whether the node that claimed a cycle has not stored it and never will, so that this one has to.
+    /// Whether the node that claimed a cycle has not stored it and never will. If so, this node has to store the cycle.
     async fn is_abandoned(
         &mut self,
         cycle_ms: i64,
@@ -218,7 +220,7 @@ impl ScrapeLoop {
             sleep(POLL_INTERVAL).await;
             let is_over = Instant::now() >= given_up;
             self.load_last_cycle(STORE_TIMEOUT).await?;
-            // If the next owner has stored a later cycle, that doesn't show whether this one is stored.
+            // If the next owner has stored a later cycle, that doesn't show whether this cycle is stored.
             let is_stored = match self.last_ms.cmp(&Some(cycle_ms)) {
                 Ordering::Greater => self.has(&self.target.series(UP), cycle_ms, STORE_TIMEOUT).await?,
                 ordering => ordering.is_eq(),
@@ -232,8 +234,8 @@ impl ScrapeLoop {
         }
     }
 
-    /// Stores stale markers in the cycle after the last. Series of another `job` or `instance` get none, because
-    /// another target may have taken them over.
+    /// Stores stale markers in the cycle after the last stored cycle. Series with a different `job` or `instance` get
+    /// no marker, because another target may have taken them over.
     pub(super) async fn end_series(&self, term: Option<u64>) {
         let Some(last_ms) = self.last_ms else { return };
         let sampler = Sampler::new(self.config.borrow().job.clone(), self.target.clone());

@@ -12,7 +12,8 @@ struct Request {
     series: Vec<TimeSeries>,
 }
 
-/// Returns what is stored of the last page, and what is wrong with it. Times are shown unless they are the cycle's.
+/// Returns the samples that are stored for the last page, and the page's problems. A timestamp is shown only if it
+/// differs from the time of the cycle.
 fn stored(keys: &str, format: ExpositionFormat, pages: &[impl AsRef<[u8]>]) -> String {
     let (_, scrape) = last_scrape(keys, format, pages);
     let request = Request::decode(&scrape.samples.all().concat()[..]).unwrap();
@@ -42,7 +43,7 @@ fn stored(keys: &str, format: ExpositionFormat, pages: &[impl AsRef<[u8]>]) -> S
     all.join(" | ")
 }
 
-/// A page with the histogram `h`. Each line is what follows the name.
+/// Returns a page with the histogram `h`. Each of `lines` is the text that follows the metric name.
 fn page(lines: &[&str]) -> String {
     let lines: Vec<String> = lines.iter().map(|line| format!("h_{line}\n")).collect();
     format!(

@@ -38,7 +38,7 @@ pub(super) fn last_scrape(
     (sampler, scrape)
 }
 
-/// What is stored of the last of these pages, and why it failed.
+/// Returns the samples that are stored for the last of these pages, and the error of that scrape.
 fn scrape(keys: &str, pages: &[&str]) -> (String, String) {
     let (_, scrape) = last_scrape(keys, ExpositionFormat::Text, pages);
     let samples = decode(&scrape.samples.all().concat()).into_iter().map(|it| {
@@ -186,7 +186,7 @@ async fn only_an_empty_page_needs_no_content_type() {
 
 #[test]
 fn the_report_counts_as_prometheus_does() {
-    // Up, scraped, kept, added, bytes.
+    // The expected numbers are, in order: `up`, scraped samples, kept samples, added series, and bytes.
     for (pages, expected) in [
         (&["a 1\na 2\n# EOF"][..], [1, 2, 2, 1, 13]),
         (&["a 1 5\na 2 6\n# EOF"], [0, 2, 2, 0, 17]),
@@ -228,7 +228,7 @@ fn a_label_in_conflict_moves_aside_unless_it_is_honored() {
 fn native_histograms_get_as_coarse_as_the_job_says() {
     let sized = |bytes: &[u8]| [&[bytes.len() as u8][..], bytes].concat();
     let behind = |head: &[u8], message: &[u8]| [head.to_vec(), sized(message)].concat();
-    // Count 7, schema 3, and from index 0 on the buckets 1, 2, 0 and 4.
+    // The histogram has count 7, schema 3, and the bucket counts 1, 2, 0 and 4, starting at index 0.
     let metric = behind(
         b"\x3a",
         b"\x08\x07\x28\x06\x62\x02\x10\x04\x6a\x04\x02\x02\x03\x08",

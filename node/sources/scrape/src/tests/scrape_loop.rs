@@ -72,7 +72,8 @@ impl Backend for Node {
             } in decode(request)
             {
                 if labels == key.claim && !value.is_nan() {
-                    // In virtual time, all scrapes take equally long.
+                    // The value of a claim is replaced by the node's name. In virtual time, all scrapes take equally
+                    // long, so the claims of two nodes would be equal.
                     value = f64::from(u32::from(self.0));
                 } else if store.stuck == Some(self.0) {
                     return Err(BackendError::Store("no majority".into()));
@@ -297,7 +298,7 @@ async fn a_claim_without_its_page_is_finished_by_the_next_owner() {
     world.run("a", 1).await;
     world.0.lock().stuck = Some('a');
     world.run("a", 1).await;
-    // The first owner could write again, but has to have given up.
+    // The first owner's writes would succeed again, but it must have given up by now.
     tokio::join!(world.run("b", 1), async {
         sleep(Duration::from_secs(3)).await;
         world.0.lock().stuck = None;
@@ -311,7 +312,8 @@ async fn an_owner_that_is_replaced_finishes_a_cycle_that_is_over() {
     world.run("a", 1).await;
     world.0.lock().stuck = Some('a');
     world.run("a", 1).await;
-    // The second owner still waits for the first one's claim when the next cycle begins, and the third takes over.
+    // The second owner is still waiting on the first owner's claim when the next cycle begins and the third owner takes
+    // over.
     for (owners, seconds) in [("", 57), ("b", 3)] {
         world.run(owners, 0).await;
         sleep(Duration::from_secs(seconds)).await;
@@ -387,7 +389,7 @@ async fn equal_targets_of_two_jobs_keep_their_own_cycles_and_series_in_a_failove
     world.run("a", 2).await;
     assert_eq!(world.1[0].targets("t", true).problems, [""; 0]);
 
-    // Each job has kept another metric, which is gone in its next scrape.
+    // Each job has kept a different metric, which is missing from the job's next scrape.
     let mut expected = Vec::new();
     for (target, name) in targets.iter().zip(["m", "n"]) {
         let last_ms = cycles(target).last().unwrap().0;
@@ -419,7 +421,7 @@ async fn a_new_job_ends_no_series_of_an_equal_target() {
     for name in ["m", crate::samples::KEPT] {
         world.0.lock().samples.insert((target.series(name), last_ms), 1.0);
     }
-    // The new job's first cycle comes before the next one of the older job.
+    // The new job's first cycle comes before the older job's next cycle.
     world.configure(&with_equal_job("scrape_interval: 20s"));
     world.run("a", 1).await;
     assert!(world.0.lock().writers.len() > 2);

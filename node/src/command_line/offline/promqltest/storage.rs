@@ -44,8 +44,8 @@ pub(super) struct Spread {
     pub(super) push_down: bool,
 }
 
-/// The shards that a script loads its samples into. The first half of the samples that it adds to a series is flushed
-/// and the rest stays in memory, so that queries read both kinds and the boundary between them.
+/// The shards that a script loads its samples into. The first half of the samples that a script adds to a series is
+/// flushed, and the rest stays in memory. So queries read both kinds of samples, and cross the boundary between them.
 pub(super) struct ScriptStorage {
     spread: Spread,
     /// The id of the current replicas. Each `clear` switches to new ones.
@@ -166,7 +166,7 @@ impl ScriptStorage {
         Ok(())
     }
 
-    /// Writes the rows of a flush to the database, which the log does on a real node.
+    /// Writes the rows of a flush to the database. On a real node, the log writer does this.
     fn write_rows(&self, pending: &PendingFlush) -> anyhow::Result<()> {
         for row in &pending.rows {
             let family = self.db.cf_handle(row.cf).context("a column family is missing")?;

@@ -131,7 +131,7 @@ impl AlertmanagerSet {
     }
 }
 
-/// Returns why an entry is unsupported here although some version of Prometheus accepts it.
+/// Returns the reason if an entry is unsupported in Quorate although some version of Prometheus accepts it.
 fn unsupported(entry: &mut Fields<'_>) -> Option<&'static str> {
     if entry.one_of("api_version", &["v1", "v2"]) == Some("v1") {
         return Some("`api_version: v1` is not supported; write v2, which Alertmanager has since 0.16");

@@ -16,7 +16,7 @@ use crate::keys::{Keys as _, Reading, parse_bytes, parse_unless_off, plain_text}
 
 pub(super) const CONVERT: &str = "convert_classic_histograms_to_nhcb";
 
-/// The keys that a job takes from `global` unless it has its own. The fields have the names of their keys.
+/// The keys that a job inherits from `global` unless it sets them itself. The fields have the names of their keys.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Settings {
     interval_ms: Option<i64>,
@@ -28,17 +28,17 @@ pub struct Settings {
     pub external_labels: Labels,
     /// The largest body after decompression, in bytes.
     pub body_size_limit: Option<usize>,
-    /// The most samples in a scrape, after relabelling.
+    /// The maximum number of samples in a scrape, after relabelling.
     pub sample_limit: Option<usize>,
-    /// The most targets, after relabelling.
+    /// The maximum number of targets, after relabelling.
     pub target_limit: Option<usize>,
-    /// The most labels of a series.
+    /// The maximum number of labels of a series.
     pub label_limit: Option<usize>,
     /// The longest label name, in bytes.
     pub label_name_length_limit: Option<usize>,
     /// The longest label value, in bytes.
     pub label_value_length_limit: Option<usize>,
-    /// The most dropped targets that are shown.
+    /// The maximum number of dropped targets that are shown.
     pub keep_dropped_targets: Option<usize>,
     /// Whether native histograms are read.
     pub scrape_native_histograms: bool,
@@ -46,7 +46,7 @@ pub struct Settings {
     pub always_scrape_classic_histograms: bool,
     /// Whether classic histograms become native ones with custom buckets.
     pub convert_classic_histograms_to_nhcb: bool,
-    /// Whether each scrape has further series about itself.
+    /// Whether each scrape also stores the extra series that describe the scrape.
     pub extra_scrape_metrics: bool,
     /// From `native_histogram_bucket_limit` and `native_histogram_min_bucket_factor`.
     pub resolution: Resolution,

@@ -23,7 +23,7 @@ pub use resolution::Resolution;
 use crate::discovery::Source;
 use crate::keys::{Reading, plain_text, rewrite};
 
-/// Keys with secrets in or below them, in lower case. The last ones are common in `params`.
+/// The keys whose values, or nested values, are secrets, in lower case. The last four are common in `params`.
 const SECRET_KEYS: [&str; 13] = [
     "password",
     "credentials",
@@ -97,8 +97,9 @@ impl ScrapeConfig {
         })
     }
 
-    /// Parses a configuration that was accepted earlier, or by a node with other folders. Errors in `alerting` don't
-    /// stop scraping: that section is left out, and its errors are returned with the configuration.
+    /// Parses a configuration that was accepted earlier, or was accepted by a node with different `scrape.folders`.
+    /// Errors in `alerting` don't stop scraping: that section is left out, and its errors are returned with the
+    /// configuration.
     pub fn read_stored(
         text: &str,
         reading: &Reading,
@@ -160,8 +161,8 @@ impl ScrapeConfig {
         self.jobs.is_empty() && self.alerting.is_empty()
     }
 
-    /// Returns an equivalent single file, with secrets and without unrelated sections. It is empty if the configuration
-    /// is.
+    /// Returns an equivalent single file, with secrets and without unrelated sections. The text is empty if the
+    /// configuration is empty.
     pub fn text(&self) -> String {
         let mut out = String::new();
         if self.is_empty() {
@@ -184,7 +185,7 @@ impl ScrapeConfig {
         self.global = Settings::default().read(&mut fields);
         let mut external = LabelsBuilder::new();
         for (name, value) in fields.map("external_labels") {
-            // `job` and `instance` identify the target of a series.
+            // These labels can't be external labels, because they identify a series and its target.
             if ["job", "instance", "__name__", ""].contains(&&*name) {
                 fields.error(format!(
                     "`external_labels`: {name:?} can't be job, instance or __name__"

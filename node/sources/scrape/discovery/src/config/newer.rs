@@ -21,7 +21,7 @@ pub fn newer_feature(text: &str) -> Option<String> {
         let mut file = Fields::of(root, diagnostics);
         let global = file.take("global").map(|node| Fields::of(node, diagnostics));
         global.and_then(in_global).or_else(|| {
-            // Alertmanagers are found by the same keys as targets.
+            // The entries of `alertmanagers` are checked like jobs, because they have the same keys for discovery.
             let alerting = file.take("alerting");
             let sets = alerting.map(|node| Fields::of(node, diagnostics).list("alertmanagers"));
             let mut jobs = file.list("scrape_configs").iter().chain(sets.unwrap_or_default());

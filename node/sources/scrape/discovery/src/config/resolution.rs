@@ -7,12 +7,12 @@ use quorate_series::histogram::{MAX_SCHEMA, MIN_SCHEMA};
 pub struct Resolution {
     /// The finest schema.
     pub max_schema: Option<i32>,
-    /// The most buckets. Empty buckets and the zero bucket don't count.
+    /// The maximum number of buckets. Empty buckets and the zero bucket don't count.
     pub max_buckets: Option<usize>,
 }
 
-/// Returns the finest schema whose buckets grow at least by this factor, or else the coarsest. `None` means that any
-/// schema is allowed.
+/// Returns the finest schema whose buckets grow at least by this factor, or the coarsest schema if there is no such
+/// schema. `None` means that any schema is allowed.
 pub(super) fn schema_of_factor(factor: f64) -> Option<i32> {
     let is_wide_enough = |schema: &i32| f64::from(-*schema).exp2().exp2() >= factor;
     let finest = (MIN_SCHEMA..=MAX_SCHEMA).rfind(is_wide_enough);

@@ -3,7 +3,7 @@
 //! Nodes have different environments, but have to agree on every label. So the command that reads the file expands the
 //! variables once. Nodes expand none, and only turn `$$` into `$`.
 
-/// The characters that Go treats as a whole variable name, as does Prometheus.
+/// The characters that form a whole variable name by themselves, as in Go and therefore in Prometheus.
 const SHORT_NAMES: &str = "*#$@!?-0123456789";
 
 /// A `${` without a name or without its `}`.

@@ -22,12 +22,12 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 /// succeeds.
 pub(super) const RETRY: Duration = Duration::from_secs(5);
 
-/// How long a new source may keep failing before the targets of the source that it replaces are removed. By then, a
-/// node that can read the new source has taken the targets over, so this node writes no stale markers for targets that
-/// still exist.
+/// When a new source replaces an old source, this is how long the new source may keep failing before the old source's
+/// targets are removed. By then, a node that can read the new source has taken the targets over. So this node writes no
+/// stale markers for targets that still exist.
 pub(super) const HANDOVER: Duration = Duration::from_secs(10);
 
-/// The targets of a source. After a failure, they are those of the last success.
+/// The targets of a source. After a failure, these are the targets of the last successful refresh.
 #[derive(Debug, Default, PartialEq)]
 pub struct Discovered {
     /// The labels of each target, before relabelling.
@@ -135,7 +135,8 @@ impl Discoverer {
 }
 
 /// Returns the time until the next refresh. `now` counts from the Unix epoch. All nodes refresh a source at the same
-/// times, so they notice its failure together, and no targets move because one node seems healthier.
+/// times, so they notice its failure together. Otherwise one node would seem healthier for a while, and targets would
+/// move to it.
 fn until_refresh(now: Duration, interval: Duration, phase: u64) -> Duration {
     let into_ns = (now.as_nanos() + u128::from(phase)).checked_rem(interval.as_nanos());
     let left = interval - Duration::from_nanos(into_ns.and_then(|ns| ns.try_into().ok()).unwrap_or(0));

@@ -179,7 +179,7 @@ impl Resolver {
         names
     }
 
-    /// Looks a name up. The result is empty only if the servers have confirmed for every candidate that it has no
+    /// Looks a name up. The result is empty only if the servers have confirmed that none of the candidate names has
     /// records.
     async fn look_up(&self, name: &str, kind: TYPE) -> Result<Vec<RData<'static>>, QueryError> {
         let mut outcome = Ok(Vec::new());

@@ -219,7 +219,8 @@ fn describe_network(meta: &mut Meta, network: &Value) {
     meta.copy_all("network_label", &network["Labels"]);
 }
 
-/// The container's endpoints by network name. A container that shares another's network has that one's endpoints.
+/// Returns the container's endpoints by network name. A container that shares the network of another container has that
+/// container's endpoints.
 fn endpoints<'a>(mut container: &'a Value, all: &ById<'a>) -> BTreeMap<&'a String, &'a Value> {
     for _ in 0..MAX_SHARING_DEPTH {
         let own = container["NetworkSettings"]["Networks"].as_object();

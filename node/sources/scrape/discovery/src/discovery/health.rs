@@ -9,7 +9,8 @@ use quorate_proto::UNREAD_SOURCE_WEIGHT;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-/// A provider that has been read counts as failing only after this time, so that a short failure moves no target.
+/// A provider that has been read before counts as failing only after it has failed for this long, so that a short
+/// failure moves no target.
 const STALE_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -36,8 +37,8 @@ pub struct FailingProviders {
 }
 
 impl FailingProviders {
-    /// The number by which nodes are compared. An unread provider outweighs the stale ones, so a node that restarts
-    /// during an outage counts as worse than the others.
+    /// Returns the score by which nodes are compared. An unread provider outweighs the stale providers, so a node that
+    /// restarts during an outage counts as worse than the other nodes.
     pub fn weight(self) -> u32 {
         if mutant!("unread_discovery_weighs_nothing") {
             return self.stale;
@@ -115,7 +116,7 @@ pub struct ProviderHealth {
     all: DiscoveryHealth,
     id: u64,
     is_read: bool,
-    /// When the provider's latest run of failures makes it stale.
+    /// The time at which the provider becomes stale if its latest run of failures continues.
     stale_at: Option<Instant>,
     /// When the latest run of failures ended.
     recovered_at: Option<Instant>,
@@ -136,8 +137,9 @@ impl ProviderHealth {
 
     /// Notes a failed read.
     pub fn note_failure(&mut self) {
-        // A provider that fails again soon after a success hasn't recovered. Without this rule, if lists succeed and
-        // watches fail, every attempt would move the leadership of shards, and with it their targets, to another node.
+        // A provider that fails again soon after a success hasn't recovered, so it keeps its `stale_at`. Consider a
+        // server on which lists succeed and watches fail. Without this rule, every attempt would move the leadership of
+        // shards, and with it their targets, to another node.
         if self
             .recovered_at
             .take()

@@ -36,8 +36,8 @@ impl Filter {
     }
 }
 
-/// The targets of one refresh. Their size has a bound of its own, because pages add up and each port repeats all
-/// labels.
+/// The targets of one refresh. Their total size has a limit of its own, because there may be many pages, and each port
+/// repeats all labels.
 pub(super) struct Inventory {
     pub targets: Vec<Labels>,
     bytes: usize,

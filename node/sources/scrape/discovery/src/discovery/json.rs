@@ -1,6 +1,7 @@
 //! Errors in the JSON that discovery receives.
 
-/// Where JSON is wrong. It leaves out the parser's message, which quotes the input and so may show a secret.
+/// The position of an error in JSON. The parser's message is left out, because it quotes the input and so may show a
+/// secret.
 #[derive(Debug, thiserror::Error)]
 pub enum JsonError {
     /// The text is not JSON.

@@ -22,7 +22,7 @@ use crate::keys::{FileError, Keys as _, Reading, read_file_within};
 /// Files are read at least this often, since people expect a change to take effect at once.
 const FILE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a file or a response has to hold.
+/// The description of the expected content of a file or a response, for error messages.
 const GROUPS: &str =
     "a list of groups that have only `targets`, a list of texts, and `labels`, a mapping to texts";
 
@@ -90,7 +90,7 @@ fn from_json(bytes: &[u8]) -> Result<Option<Vec<Group>>, ListError> {
     })
 }
 
-/// Returns the targets of the groups. `origin` is one more label for each.
+/// Returns the targets of the groups. `origin` is an additional label for each target.
 fn targets_of(groups: &[Group], origin: Option<(&str, &str)>) -> Vec<Labels> {
     let mut targets = Vec::new();
     for group in groups {

@@ -1,4 +1,4 @@
-//! Service discovery. Each node runs it, so that a node knows a target before it has to take it over.
+//! Service discovery. Each node runs it, so that a node already knows a target when it has to take the target over.
 
 mod address;
 mod consul;

@@ -10,7 +10,7 @@ use super::error::Ec2Error;
 use crate::discovery::discoverer::TIMEOUT;
 use crate::http_client::HttpClient;
 
-/// The longest error code, which is longer than any that AWS has.
+/// The maximum length of an error code. All of AWS's codes are shorter.
 const MAX_CODE_BYTES: usize = 64;
 
 /// Reads a key with the URL of a service. `scheme` is the default for a host without one.

@@ -21,8 +21,8 @@ use super::error::Ec2Error;
 use crate::http_client::{HttpClient, HttpError, blocking, escape_path};
 use crate::keys::{Reading, read_file};
 
-/// How long credentials are cached. Those of a role last 15 minutes, and the metadata service hands out none that
-/// expire within 5.
+/// How long credentials are cached. The credentials of a role are valid for 15 minutes, and credentials from the
+/// metadata service are valid for at least 5 more minutes.
 const CACHE_FOR: Duration = Duration::from_secs(240);
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
 /// The timeout for the metadata service, which is on the machine itself.
@@ -170,7 +170,7 @@ impl Identity {
         Ok(credentials)
     }
 
-    /// Looks for credentials in the order of AWS's libraries, in which a `profile` in the configuration comes first.
+    /// Looks for credentials in the same order as AWS's libraries. A `profile` in the configuration comes first.
     async fn of_environment(&self, environment: &Environment, region: &str) -> Result<Credentials, Ec2Error> {
         if self.profile.is_none() {
             let names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];

@@ -69,8 +69,8 @@ impl Ec2 {
         }
         let mut client = HttpClient::read(fields, reading);
         let http = &mut client.config;
-        // Redirects are off, because a signature is valid for one server, and the next one would see the session's
-        // token.
+        // Redirects are off, because a signature is valid for only one server, and the target of a redirect would see
+        // the session's token.
         http.follow_redirects = false;
         let logins = [
             http.basic_auth.take().is_some(),

@@ -1,4 +1,4 @@
-//! EC2's XML in the form of JSON, from which labels are made as for the other kinds of discovery.
+//! Converts EC2's XML to JSON values, so that labels can be built in the same way as for the other kinds of discovery.
 
 use quick_xml::Reader;
 use quick_xml::escape::resolve_xml_entity;
@@ -10,9 +10,10 @@ use super::error::Ec2Error;
 /// The deepest nesting that is accepted. Real responses have about ten levels.
 const MAX_DEPTH: usize = 32;
 
-/// The content of the document's element `root`. Elements named `item` make a list, others a mapping.
+/// Returns the content of the document's element `root`. Child elements named `item` become a list, and other child
+/// elements become a mapping.
 ///
-/// An error quotes nothing, because a user who sees it may have no access to this server.
+/// An error never quotes the document, because a user who sees the error may have no access to this server.
 pub(super) fn parse(xml: &str, root: &'static str) -> Result<Value, Ec2Error> {
     let mut reader = Reader::from_str(xml);
     reader.config_mut().expand_empty_elements = true;

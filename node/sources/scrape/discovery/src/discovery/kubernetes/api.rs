@@ -25,7 +25,7 @@ pub type Selector = Vec<(&'static str, String)>;
 /// server that a write goes to.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
-    /// There is no response, or it has a status that no other variant stands for.
+    /// There is no response, or the response has a status that no other variant covers.
     #[error(transparent)]
     Http(#[from] HttpError),
     /// The server is overloaded or broken: the status is 429 or 5xx.
@@ -112,8 +112,8 @@ impl ApiError {
         matches!(self, ApiError::Refused { status, .. } if *status == StatusCode::CONFLICT)
     }
 
-    /// Whether a watch that has failed with this error can resume at its last version. After other errors it could fail
-    /// at that version for ever.
+    /// Whether a watch that has failed with this error can resume at its last version. After any other error, resuming
+    /// at that version could fail for ever.
     pub(super) fn is_transient(&self) -> bool {
         matches!(
             self,

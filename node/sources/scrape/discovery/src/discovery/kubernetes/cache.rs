@@ -12,9 +12,9 @@ use super::objects::{Entry, Objects, Resource, entry};
 use super::reflector::{Reflector, Update};
 use crate::discovery::health::ProviderHealth;
 
-/// The most updates that wait to be applied. Beyond that, the watches wait.
+/// The maximum number of updates that wait to be applied. When the queue is full, the watches block.
 const MAX_UPDATES: usize = 256;
-/// The most paths that a warning names for one cause.
+/// The maximum number of paths that a warning names for one cause.
 const PATHS_NAMED: usize = 30;
 
 /// The cached objects of one API path.
@@ -74,9 +74,9 @@ impl Reflectors {
 
 /// Returns the objects that targets of `role` can be made of.
 ///
-/// A namespace is left out until every cache that its labels come from has responded once. Otherwise a temporary
-/// failure would give its targets other labels here than on other nodes. What is forbidden is forbidden for every node,
-/// and counts as empty.
+/// A namespace is left out until all caches that provide labels for its targets have had a response. Otherwise a
+/// temporary failure would give these targets different labels here than on other nodes. A forbidden list counts as
+/// empty, because it is forbidden for every node.
 pub(super) fn usable(caches: &[Cache], role: Resource) -> Objects {
     let missing: Vec<&str> = caches
         .iter()
@@ -137,7 +137,7 @@ impl Cache {
         self.objects.is_none() && self.problem.is_none()
     }
 
-    /// Returns whether the objects have changed.
+    /// Applies an update, and returns whether the objects have changed.
     pub(super) fn apply(&mut self, update: Update<Entry, ApiError>) -> bool {
         match update {
             Update::Listed(objects) => {

@@ -1,7 +1,7 @@
 //! `kubeconfig_file`: the server and the login of its current context.
 //!
-//! Every user who may read targets sees the errors. So they name lines and keys but no values, since a secret may be
-//! under the wrong key.
+//! Every user who may read targets sees the errors. So errors name lines and keys but never values, since a secret may
+//! have been put under the wrong key.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,8 @@ use quorate_yaml::{Node, Value};
 
 use crate::keys::{FileError, ForbiddenPath, Reading, parse_flag, read_file};
 
-/// Keys of a user that are refused. Ignoring one would use other credentials than the file asks for.
+/// The keys of a user entry that are refused. If such a key were ignored, the login would use different credentials
+/// from those that the file asks for.
 const UNSUPPORTED: [&str; 3] = ["exec", "auth-provider", "as"];
 
 /// Why a kubeconfig can't be used.

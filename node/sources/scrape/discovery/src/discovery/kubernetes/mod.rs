@@ -1,6 +1,6 @@
-//! `kubernetes_sd_configs`: follows the objects of a role, and those that its targets take labels from.
+//! `kubernetes_sd_configs`: follows the objects of a role, and the objects from which the role's targets take labels.
 //!
-//! What is public here serves callers that follow objects themselves, and give their targets to a
+//! The public items of this module are for callers that follow objects themselves, and give their targets to a
 //! [`TargetFeed`](crate::TargetFeed).
 
 mod api;
@@ -50,7 +50,7 @@ const ROLES: [(&str, Resource); 6] = [
 pub(super) struct Kubernetes {
     server: ApiServer,
     role: Resource,
-    /// The role, and what its targets take labels from.
+    /// The kind of the role itself, and the kinds from which its targets take labels.
     resources: Vec<Resource>,
     namespaces: Vec<String>,
     own_namespace: bool,
@@ -208,7 +208,8 @@ impl Kubernetes {
                 discoverer.failures.inc_by(u64::from(setup_error.is_some()));
                 renew_at = Instant::now() + RETRY;
             }
-            // An incomplete list would end the targets that a job had before its configuration changed.
+            // Publish nothing until every cache has had a response. An incomplete list would end the targets that a job
+            // had before its configuration changed.
             if caches.iter().any(Cache::is_pending) {
                 continue;
             }
@@ -229,8 +230,8 @@ impl Kubernetes {
         }
     }
 
-    /// Creates the caches. Each is a provider of its own, so that a path which fails on all nodes doesn't hide one that
-    /// fails only here.
+    /// Creates the caches. Each cache is a provider of its own, so that a path that fails on all nodes doesn't hide a
+    /// path that fails only on this node.
     async fn caches(&self, discoverer: &Discoverer) -> Result<Vec<Cache>, SetupError> {
         let mut namespaces = self.namespaces.clone();
         if self.own_namespace {

@@ -59,8 +59,8 @@ pub(super) fn entry(resource: Resource, mut object: Value) -> Entry {
     (key, Arc::new(object))
 }
 
-/// Removes the fields from which no target label is derived. They are most of a pod or a node, and most of what changes
-/// in them.
+/// Removes the fields from which no target label is derived. These fields make up most of a pod or a node, and account
+/// for most of its changes.
 pub fn trim(resource: Resource, object: &mut Value) {
     const CONTAINER: &[&str] = &["name", "image", "ports", "containerID"];
     let mut keep = |pointer: &str, keys: &[&str]| {
@@ -73,8 +73,8 @@ pub fn trim(resource: Resource, object: &mut Value) {
             part.retain(|key, _| keys.contains(&key.as_str()));
         }
     };
-    // `kind` and `apiVersion` are dropped, so that an object looks the same from a list, which omits them, as from a
-    // watch.
+    // `kind` and `apiVersion` are dropped, because a list omits them and a watch doesn't. An object must look the same
+    // in both.
     keep(
         "",
         &[

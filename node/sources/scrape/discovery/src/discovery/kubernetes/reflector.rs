@@ -21,7 +21,8 @@ const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
 /// A watch that ends within this time without any event counts as failed. This is also the minimum time between the
 /// starts of two watches.
 const MIN_WATCH: Duration = Duration::from_secs(1);
-/// After this many short watches in a row the objects are listed, since a proxy may let no watch through.
+/// After this number of short watches in a row, the objects are listed again, because a proxy may be blocking all
+/// watches.
 const MAX_SHORT_WATCHES: u32 = 3;
 /// How many times a watch is resumed after a server error with a `Retry-After`. "Too large resource version" is such an
 /// error, and it persists until the objects are listed again.
@@ -54,7 +55,8 @@ pub struct Reflector<K, T, E> {
 /// The state that one attempt passes on to the next.
 #[derive(Default)]
 struct Progress {
-    /// Where a watch continues. A version means nothing to another server.
+    /// The server and the resource version at which a watch continues. A version is valid only on the server that it
+    /// came from.
     position: Option<(Arc<Api>, String)>,
     /// When the attempt's watch was requested, if the server accepted it.
     watching_since: Option<Instant>,
@@ -109,7 +111,8 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
                     if !may_resume || mutant!("list_after_every_watch_error") {
                         progress.position = None;
                     }
-                    // Versions expire now and then. It is a problem only if new lists don't help.
+                    // Resource versions expire now and then. An expiry counts as a problem only if listing again
+                    // doesn't help.
                     let is_usual =
                         matches!(error, ApiError::Expired) && (is_resumed || retries.failures() == 0);
                     let pause = pause_after(&error, is_resumed, &mut retries);
@@ -154,7 +157,7 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
     }
 
     async fn send(&self, update: Update<T, E>) {
-        // Whoever drops the receiver also ends this task.
+        // A failure to send is ignored, because whoever drops the receiver also ends this task.
         let _ = self.updates.send((self.key.clone(), update)).await;
     }
 }

@@ -60,7 +60,8 @@ pub(super) fn account_login(account: &Path) -> HttpConfig {
 }
 
 impl ApiServer {
-    /// The server of a kubeconfig, which may name any file; without one, the server of the pod's own cluster.
+    /// Returns the server of a kubeconfig, which may refer to any file. Without a kubeconfig, returns the server of the
+    /// pod's own cluster.
     pub fn new(kubeconfig_file: Option<PathBuf>) -> ApiServer {
         ApiServer {
             address: String::new(),
@@ -78,7 +79,8 @@ impl ApiServer {
         })
     }
 
-    /// Reads the kubeconfig again, and replaces `api` if that is another server or login. Returns whether it did.
+    /// Reads the kubeconfig again, and replaces `api` if the server or the login has changed. Returns whether `api` was
+    /// replaced.
     pub async fn renew(&self, api: &mut Option<Arc<Api>>) -> Result<bool, SetupError> {
         let (url, client) = match self.kubeconfig.clone() {
             Some(kubeconfig) => {

@@ -313,8 +313,8 @@ impl<'a> TargetBuilder<'a> {
     }
 }
 
-/// Whether a slice belongs to the second address family of a dual-stack service. Such a service has each of its pods in
-/// a slice of each family, and only those of the first become targets.
+/// Whether a slice belongs to the second address family of a dual-stack service. Such a service lists each pod once per
+/// family, and only the slices of the first family become targets.
 fn is_of_second_family(slice: &Value, service: &Value) -> bool {
     let is_dual_stack = text(service, "/spec/ipFamilyPolicy").ends_with("DualStack");
     let first_family = text(service, "/spec/ipFamilies/0");
