@@ -73,7 +73,7 @@ impl Grown {
         let member = if id == 1 { 2 } else { 1 };
         let mut command = self.command(member, &["cluster", "invite", "--host=127.0.0.1", "--json"]);
         command.args(invite);
-        // The invitation is refused for as long as the node that it is for counts as reachable.
+        // Retry, because the invitation is refused for as long as the invited node still counts as reachable.
         let printed = wait_for("an invitation", || succeeded(&mut command));
         let invitation: Value = serde_json::from_str(&printed).unwrap();
         let token = invitation["token"].as_str().unwrap();
@@ -183,7 +183,7 @@ impl Drop for Grown {
     }
 }
 
-/// The first node has neither `peers` nor `join`, and the others know only where it is.
+/// The first node has neither `peers` nor `join`, and the other nodes know only the first node's address.
 fn all_nodes_restart_on_new_ports(has_certificates: bool) {
     let mut cluster = Grown::start(has_certificates);
     for id in 1..=3 {
@@ -197,7 +197,8 @@ fn all_nodes_restart_on_new_ports(has_certificates: bool) {
     }
     (1..=3).for_each(|id| cluster.run(id));
     cluster.await_addresses();
-    // The two that have joined were never configured with each other's address.
+    // The two nodes that have joined must work without node 1, although they were never configured with each other's
+    // address.
     cluster.kill(1);
     cluster.await_write(2, "after");
     cluster.await_sample(3, "after");
@@ -233,7 +234,7 @@ fn the_first_node_loses_its_disk(has_certificates: bool) {
     cluster.wipe(1);
     cluster.run(1);
     if !has_certificates {
-        // The node might be an unrelated server, so it neither bootstraps a cluster nor replaces the member.
+        // The empty node might be an unrelated server, so it neither bootstraps a cluster nor replaces the member.
         wait_until("the first node's advice", || {
             cluster.log(1).contains("start it with --join")
         });

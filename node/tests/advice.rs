@@ -53,8 +53,8 @@ fn value(nodes: &Nodes, node: u64, query: &str) -> Option<f64> {
     instant_value(nodes.http(node), query)
 }
 
-/// Asks node 1 for advice. First, node 2 reads a new metric, which makes it store its reads now and not after ten
-/// minutes.
+/// Asks node 1 for advice. Before that, node 2 reads a new metric, so that node 2 stores its record of reads now
+/// instead of after ten minutes.
 fn advise(nodes: &Nodes, history: &str) -> Option<Report> {
     static ROUND: AtomicU32 = AtomicU32::new(0);
     value(
@@ -79,7 +79,8 @@ pub(crate) fn line<'a>(report: &'a Report, subject: &str) -> &'a Advice {
     report.advice.iter().find(|line| line.subject == subject).unwrap()
 }
 
-/// Returns the time since which all reads are known. It is taken from the warning that this period is too short.
+/// Returns the time since which all reads have been recorded. The time is taken from the warning that the observed
+/// period is too short.
 fn observed_since(nodes: &Nodes) -> String {
     wait_for("the period of observation", || {
         let report = advise(nodes, "7d")?;
@@ -150,7 +151,7 @@ fn follow(nodes: &Nodes, report: &Report, scrape_config: &str) {
 
     let [dropping, summing] =
         ["pushed.unused", "user of requests_total"].map(|subject| &line(report, subject).action);
-    // Only the window is shortened, to save two minutes.
+    // The only change to the snippet is a shorter window, which saves two minutes.
     let summing = summing.replace("interval: 1m", "interval: 1s");
     nodes.apply("cleaning apply", &format!("{dropping}\n{summing}\n  delay: 2s\n"));
     let mut count = 0.0;

@@ -12,7 +12,7 @@ use crate::support::{
     assert_contains, float_series, get, instant_value, now_ms, post, remote_write, store, wait_for,
 };
 
-/// One metric for each way into the node, by the name under which it is stored.
+/// One metric for each way in which samples reach the node, by the name under which the metric is stored.
 const UNUSED: [&str; 13] = [
     "batch_done",
     "disk_used",
@@ -28,8 +28,8 @@ const UNUSED: [&str; 13] = [
     "scraped",
     "scraped_and_pushed",
 ];
-/// Metrics that nothing reads either, but for which no drop may be advised: they are in use, or a drop would do
-/// nothing.
+/// Metrics that no query reads either, but for which no drop may be advised, because they are used in another way or a
+/// drop would have no effect.
 const SPARED: [&str; 8] = [
     "replica_lag_seconds",
     "of_rule_that_has_not_run",
@@ -78,7 +78,7 @@ fn target(page: &'static str) -> String {
 
 /// Sends one sample of every pushed metric.
 fn send(http: &str, web: &str) {
-    // An odd time is not the end of a window of aggregation.
+    // Use an odd timestamp, which can't be the end of a window of aggregation.
     let now_ms = now_ms() | 1;
     let of = |labels: &[(&str, &str)]| float_series(labels, [(now_ms, 1.0)]);
     let names = SPARED.into_iter().chain(["odd+name (é)", "recorded:and_pushed"]);
@@ -136,7 +136,7 @@ fn store_dashboard(http: &str) {
     });
 }
 
-/// The items of all drops, by the job or the file that their comments name.
+/// Returns the items of all drops, keyed by the job or the file that each drop's comment names.
 fn items_by_location(report: &Report) -> BTreeMap<&'static str, String> {
     let mut items: BTreeMap<&str, String> = BTreeMap::new();
     for advice in report

@@ -36,7 +36,7 @@ impl Writers {
     fn write(&mut self, path: &Path) {
         let mut text = String::new();
         for _ in 0..self.rng.random_range(1..8) {
-            // Some lines are equal even in their time, and some are stack traces.
+            // Some lines are written twice with the same time, and some lines are stack traces.
             let id = self.written.len() as u64;
             let kind = self.rng.random_range(0..8);
             let time = jiff::Timestamp::now().strftime("%FT%TZ");
@@ -129,7 +129,7 @@ fn each_line_counts_once(files: usize, kills: u32) {
         rng: StdRng::seed_from_u64(seed),
     };
     let start = |address: &str| {
-        // Not all files can stay open.
+        // With this limit of open files, the agent can't keep all files open.
         let mut command = quorate_with_files(1_024);
         command.args([
             "agent",
@@ -275,7 +275,7 @@ fn entries_of_the_journal_count_once_across_kills_and_boots() {
     let mut written = BTreeMap::new();
     let mut write = |socket: &UnixDatagram| {
         for id in written.len() as u64..written.len() as u64 + 500 {
-            // A message of two lines has a binary form.
+            // A message of two lines has to be sent in journald's binary form.
             let message = format!("Z INFO an order was placed id={id};\nin two lines");
             let length = (message.len() as u64).to_le_bytes();
             let fields = b"PRIORITY=3\nSYSLOG_IDENTIFIER=shop\nMESSAGE\n";
@@ -287,7 +287,7 @@ fn entries_of_the_journal_count_once_across_kills_and_boots() {
         written.clone()
     };
     for boot in 1..=3 {
-        // The machine restarts before the agent has read these.
+        // The machine restarts before the agent has read these messages.
         let last = format!("id={};", write(&socket).len() - 1);
         let mut journalctl = Command::new("journalctl");
         journalctl

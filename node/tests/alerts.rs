@@ -1,4 +1,4 @@
-//! Rules, alerts and notifications, by the ways that people use: files, commands, amtool.
+//! Rules, alerts and notifications, used as people use them: through files, commands and amtool.
 
 use std::path::Path;
 use std::process::Command;
@@ -60,7 +60,7 @@ impl Hook {
     }
 }
 
-/// Rules that look at a series of ours every second.
+/// Rules that evaluate a series of this test every second.
 const RULES: &str = "groups:\n- name: disks\n  interval: 1s\n  rules:\n  - record: disk:free:least\n    \
                      expr: min(disk_free)\n  - alert: DiskFull\n    expr: disk_free < 10\n    labels: {severity: page}\n    \
                      annotations: {summary: '{{ $labels.disk }} has {{ $value }} left'}\n";
@@ -69,7 +69,7 @@ const RULES: &str = "groups:\n- name: disks\n  interval: 1s\n  rules:\n  - recor
 pub(crate) fn apply(cluster: &Cluster, dir: &Path, name: &str, text: &str, line: &str) -> String {
     let file = dir.join(name);
     std::fs::write(&file, text).unwrap();
-    // The group that holds rules is added a moment after the start.
+    // Retry, because the rules group is added only a moment after the start.
     wait_for("the change", || succeeded(cluster.command(line).arg(&file)))
 }
 

@@ -71,7 +71,7 @@ fn it_fails_only_if_an_alert_would_no_longer_reach_anybody() {
     assert!(!has_passed, "{text}");
     assert_contains!(text, "7 alerts would reach nobody");
 
-    // Both current alerts keep their receivers, so only the examples show that all others are lost.
+    // Both current alerts keep their receivers, so only the example alerts show that all other alerts would be lost.
     let (has_passed, text) = compare_with(&OLD.replace("receiver: pager", "receiver: 'null'"));
     assert!(!has_passed, "{text}");
     assert_contains!(text, "4 alerts would reach nobody");

@@ -18,7 +18,7 @@ const RULES: &str = "groups:\n- name: shop\n  interval: 1s\n  rules:\n  - alert:
 
 /// Stores an incident: for three minutes, the database has waited for locks, and the checkout has been slow.
 fn write_incident(nodes: &Nodes) {
-    // A busy machine stores spans slowly, and the samples must be recent afterwards.
+    // Send the spans first. A busy machine stores spans slowly, and the samples must still be recent afterwards.
     traces::send(nodes, 1, &traces::body(1..13, 0));
     let end_ms = now_ms();
     let target = |name: &str, job: &str, before: f64, after: f64| {

@@ -1,4 +1,4 @@
-//! Programs that people have for a Prometheus, pointed at a node.
+//! Existing client programs for Prometheus, pointed at a node.
 
 use std::path::Path;
 use std::process::Command;
@@ -56,7 +56,7 @@ fn seconds(ms: i64) -> String {
     format!("{}.{:03}", ms / 1_000, ms % 1_000)
 }
 
-/// What promtool prints for a question to a node.
+/// Returns what promtool prints for a query to a node.
 fn promtool(cluster: &Cluster, question: &str, flags: &[&str], last: &[&str]) -> String {
     let mut command = Command::new("promtool");
     command.args(["query", question]).args(flags);
@@ -65,7 +65,8 @@ fn promtool(cluster: &Cluster, question: &str, flags: &[&str], last: &[&str]) ->
 
 #[test]
 fn the_clients_of_prometheus_read_from_a_node() {
-    // The installation can take so long that the samples would no longer be current.
+    // Install the packages before writing samples. The installation can take so long that the samples would no longer
+    // be current.
     let packages = packages::python("clients/requirements.txt");
     let dir = tempfile::tempdir().unwrap();
     let (cluster, last_ms) = filled(&dir.path().join("quorate"));

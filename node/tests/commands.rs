@@ -203,7 +203,7 @@ const PLACEHOLDERS: &[(&str, &str)] = &[
     ("scrape apply FILE", "scrape apply prometheus.yml"),
     ("cleaning apply FILE", "cleaning apply cleaning.yml"),
     ("dashboards apply FILE", "dashboards apply hosts.json"),
-    // These two name addresses that aren't this test's. deploy.rs checks them.
+    // These two files name addresses that don't belong to this test, so they are replaced. deploy.rs checks them.
     ("apply deploy/prometheus.yml", "apply prometheus.yml"),
     ("apply deploy/alertmanager.yml", "apply alertmanager.yml"),
     (" BACKUPS", " 20261228T084500.123Z"),
@@ -287,7 +287,7 @@ fn command_lines(text: &str) -> Vec<String> {
     lines.filter(calls).map(str::to_owned).collect()
 }
 
-/// What the help of a command and of all below it says.
+/// Collects the help texts of a command and of all its subcommands.
 fn help_texts(command: &clap::Command, texts: &mut Vec<String>) {
     let about = command.get_long_about().or(command.get_about());
     texts.extend(about.map(ToString::to_string));
@@ -300,7 +300,7 @@ fn help_texts(command: &clap::Command, texts: &mut Vec<String>) {
     }
 }
 
-/// What the program prints, help and messages, and the files that one installs with it.
+/// Returns the texts that users see: the program's help and messages, and the files that are installed with it.
 fn shown_texts() -> Vec<String> {
     let mut texts = Vec::new();
     help_texts(&command_line::command(), &mut texts);
@@ -311,7 +311,7 @@ fn shown_texts() -> Vec<String> {
     };
     let sources = files(PRODUCT, ".rs").into_iter();
     for (_, source) in sources.filter(|(path, _)| !is_test(path)) {
-        // Comments and tests are shown to nobody.
+        // Comments and tests are left out, because users never see them.
         let shown = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
         // A string may continue on the next line.
         let shown: String = shown.split("\\\n").map(str::trim_start).collect();
@@ -330,7 +330,7 @@ fn shown_texts() -> Vec<String> {
     texts
 }
 
-/// The commands in those texts.
+/// Returns the commands in the texts of `shown_texts`.
 fn shown_commands() -> Vec<String> {
     let all = command_line::command();
     let texts = shown_texts();
@@ -410,7 +410,7 @@ fn calls(line: &str) -> Vec<Vec<String>> {
 
 /// Returns the error with which the parser of the command line refuses these words, if it does.
 fn complaint(words: &[String]) -> Option<clap::Error> {
-    // Building the parser takes far longer than a line does.
+    // The parser is built only once, because building it takes far longer than parsing a line.
     static PARSER: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(command_line::command()));
     let error = PARSER.lock().try_get_matches_from_mut(words).err();
     error.filter(|error| error.kind() != ErrorKind::DisplayHelp)
@@ -418,7 +418,8 @@ fn complaint(words: &[String]) -> Option<clap::Error> {
 
 #[test]
 fn every_command_passes_the_checks_of_its_parser() {
-    // The checks exist only if the profile compiles `clap_builder` with debug assertions.
+    // First make sure that clap's checks are active. They exist only if the profile compiles `clap_builder` with debug
+    // assertions.
     let checked = std::panic::catch_unwind(|| {
         let twice = [clap::Arg::new("twice"), clap::Arg::new("twice")];
         clap::Command::new("wrong").args(twice).debug_assert();

@@ -106,7 +106,7 @@ fn the_containers_are_one_cluster() {
     let mut configs: Vec<Config> = Vec::new();
     for (name, service) in &services {
         let loaded = configured(service);
-        // The example needs no credentials, and every node says so.
+        // The example needs no credentials, and every node warns about that.
         let warned = Vec::from_iter(loaded.warnings.iter().map(|warning| &warning.key));
         assert_eq!(warned, ["insecure"], "{name}");
         assert_eq!(service["hostname"], name.as_str());

@@ -9,11 +9,11 @@ use crate::support::{
 
 const DAY_MS: i64 = 24 * 3_600_000;
 const SERIES: usize = 500;
-/// With this many samples, the half megabyte that an empty node takes is a small part of the folder.
+/// The number of samples is large enough that the half megabyte of an empty node is only a small part of the folder.
 const SAMPLES: i64 = 2_000;
 const ADMIN: (&str, &str) = ("QUORATE_ENABLE_ADMIN_API", "true");
 
-/// Writes series of `noise` over four days that are over. Every fifth has `kept="true"`.
+/// Writes series of `noise` over four past days. Every fifth series has `kept="true"`.
 fn write_noise(address: &str, count: usize, samples: i64) {
     let start_ms = (now_ms() / DAY_MS - 6) * DAY_MS;
     let mut bits = 1u64;
@@ -142,7 +142,7 @@ fn every_replica_is_cleaned_and_a_node_that_is_away_is_named() {
     assert_eq!(tsdb_admin(cluster.http(2), "clean_tombstones", &[]).0, 204);
     assert_eq!([0, 1, 2].map(|node| stored_samples(cluster.http(node))), [400; 3]);
 
-    // What a shorter retention hides goes at once, and for good.
+    // The samples that a shorter retention hides are removed at once, and permanently.
     let set_retention =
         |retention: &str| cluster.run(&format!("cluster limits set {retention} --for default"));
     set_retention("retention=1d");

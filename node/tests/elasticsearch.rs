@@ -16,7 +16,7 @@ use crate::support::{assert_contains, post, wait_for, wait_until};
 struct Index {
     /// The messages by index and id.
     documents: BTreeMap<(String, String), String>,
-    /// What happens to the next requests, the last one first.
+    /// The failures to inject into the next requests, in reverse order.
     troubles: Vec<Trouble>,
 }
 
@@ -67,7 +67,7 @@ impl Index {
     }
 }
 
-/// Sends documents with these ids and messages, all of one time, until they are acknowledged.
+/// Sends documents with these ids and messages until they are acknowledged. All documents have the same timestamp.
 fn bulk(nodes: &Nodes, documents: &[(Option<u32>, &str)]) {
     let item = |(id, message): &(Option<u32>, &str)| {
         let document =
@@ -146,7 +146,7 @@ fn documents_are_stored_once_and_exported_once() {
         nodes.assert_refused(&export, why);
     }
 
-    // The second run has a range without lines, so only its saved position can bring them.
+    // The time range of the second run contains no lines, so it can find the lines only through its saved position.
     let follow = format!("{export} --follow");
     let log = tempfile::NamedTempFile::new().unwrap();
     let mut following = Process::spawn("export", nodes.command(&follow), log.path()).unwrap();

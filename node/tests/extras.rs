@@ -213,7 +213,7 @@ fn exemplars_and_metadata_are_read_from_every_node() {
     let (status, text) = cluster.write(2, &odd);
     assert_eq!(status, 204, "{text}");
     check_every_node(&cluster, start_ms, "after a resend");
-    // Each replica counts; those that don't lead apply a little later.
+    // The sum includes every replica. Followers apply a little later than leaders, so wait for them.
     let stored = 3 * 2 * JOBS as u64;
     wait_until("all replicas to have applied everything", || {
         sum_of(&cluster, "quorate_exemplars") == stored && sum_of(&cluster, "quorate_metadata_families") == 90
@@ -223,8 +223,8 @@ fn exemplars_and_metadata_are_read_from_every_node() {
         let line = format!("quorate_exemplars_dropped_total{{reason=\"{reason}\"}}");
         sum_of(&cluster, &line)
     };
-    // In the repeated request, a series' last exemplar is recognized as a duplicate, and the one before it only as
-    // late.
+    // In the repeated request, a series' last exemplar is counted as a duplicate, but the exemplar before it is counted
+    // as out of order.
     wait_until("all replicas to have counted", || {
         dropped("duplicate") + dropped("out_of_order") >= stored + 3
     });

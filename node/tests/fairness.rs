@@ -23,7 +23,7 @@ fn post(address: &str, tenant: &str, path: &str, body: &str) {
     });
 }
 
-/// Gives both tenants series on all shards, with a sample every minute for the last 20.
+/// Gives both tenants series on all shards, with a sample every minute for the last 20 minutes.
 fn fill(address: &str) {
     let now_ms = now_ms();
     let sample = |at: i64| {
@@ -131,8 +131,8 @@ fn the_limits_on_queries_hold_for_one_tenant_and_not_for_another() {
     assert_response(ask(address, "busy", &ranges(3_602)[0]), 200, "");
 }
 
-/// No node holds every shard, so queries and rules need slots for their parts on the other nodes too. The flood never
-/// frees a slot, so whatever succeeds beside it has not waited for one.
+/// No node holds every shard, so queries and rules also need permits for their parts on the other nodes. The flood
+/// never frees a permit, so any request that succeeds during the flood has not waited for one.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_flood_of_queries_delays_neither_another_tenant_nor_any_rule() {

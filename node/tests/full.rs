@@ -1,4 +1,5 @@
-//! Full disks, and tenants that store the most of everything. The mix `full` of the fault tests has real small disks.
+//! Full disks, and tenants that store the maximum of everything. Tests with real small disks are in the mix `full` of
+//! the fault tests.
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
@@ -38,7 +39,7 @@ fn a_cluster_with_full_disks_says_why_it_refuses_writes_and_still_deletes() {
     store(nodes.http(1), series());
     for id in [2, 3] {
         nodes.stop(id);
-        // No disk has this much.
+        // No disk has this much free space, so the node considers its disk full.
         nodes.add_flag(id, "--disk-reserve-bytes=1000000GiB".to_owned());
         nodes.start_again(id);
     }
@@ -91,7 +92,8 @@ impl Tenant<'_> {
         text
     }
 
-    /// Posts ever smaller things until not even the smallest is taken. `body` gets a new number and a size in bytes.
+    /// Posts items of decreasing size until even the smallest is refused. `body` builds an item from a new number and a
+    /// size in bytes.
     fn fill(&self, path: &str, content_type: (&str, &str), body: impl Fn(usize, usize) -> String) {
         let mut number = 0;
         let mut bytes = MIB / 2;
@@ -198,7 +200,7 @@ fn tenant<'a>(cluster: &'a Cluster, name: &str) -> Tenant<'a> {
     }
 }
 
-/// The tenant's writes, queries, rules, alerts and silences work.
+/// Asserts that the tenant's writes, queries, rules, alerts and silences work.
 fn assert_served(tenant: &Tenant<'_>) {
     let (status, text) = tenant.post(
         "/api/v1/import/prometheus",
@@ -227,8 +229,8 @@ fn memory_mib(cluster: &Cluster, key: &str) -> usize {
     (status_bytes(cluster.nodes()[0].pid, key).unwrap() >> 20) as usize
 }
 
-/// Asserts that the peak memory is within the budget, not counting the pages of the binary, which are many in a test
-/// build. The node's own budget counts those pages, and lets lists exceed it as queries do.
+/// Asserts that the peak memory is within the budget. The pages of the binary don't count here, because a test build is
+/// large. The node's own budget does count those pages, and lists may exceed that budget, just as queries may.
 #[track_caller]
 fn assert_peak_within(cluster: &Cluster, budget_mib: usize) {
     let peak_mib = memory_mib(cluster, "VmHWM") - memory_mib(cluster, "RssFile");

@@ -123,7 +123,7 @@ async fn histograms_outlive_a_flush_and_a_restart() {
 
     let cluster = Cluster::start(dir.path(), 3);
     store(cluster.http(0), vec![series(vec![], sent.clone())]);
-    // What is wrong is refused with its reason, the rest of the request is stored.
+    // An invalid histogram is refused with a reason, and the rest of the request is stored.
     let wrong = Histogram {
         count: Some(Count::CountInt(1)),
         ..integer(time(61), 5)
@@ -283,7 +283,7 @@ async fn what_a_prometheus_has_stored_of_histograms_is_imported() {
         );
     }
 
-    // In the other direction, a Prometheus that gets the export answers as we do.
+    // In the other direction, a Prometheus that receives the export gives the same answers as Quorate.
     let back = receiver(&dir.path().join("back"));
     let url = format!("http://{}/api/v1/write", back.address);
     let sent = run(&cluster, &["export", "--remote-write", &url]);

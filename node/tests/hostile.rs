@@ -1,5 +1,5 @@
-//! Requests that are made to hurt: each is answered at once with an error that says why, or is stopped, and others
-//! are served meanwhile. How long each took is printed; nothing depends on it.
+//! Hostile requests. Each is either answered at once with an error that says why, or is stopped, and other requests are
+//! served meanwhile. The duration of each request is printed, but no assertion depends on it.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -34,7 +34,7 @@ fn filled(dir: &Path) -> Cluster {
     cluster
 }
 
-/// What must be refused: name, path, parameters, status, type of the error, a part of its text.
+/// A request that must be refused, with the expected status, type of error, and a part of the error's text.
 struct Attack {
     name: &'static str,
     path: &'static str,
@@ -83,7 +83,7 @@ fn attacks() -> Vec<Attack> {
     let long_regex = format!("load{{instance=~\"{}\"}}", "a|".repeat(3 * megabyte / 2));
     // The regex is not a plain list of alternatives, for which the limit is higher.
     let regex = format!("load{{instance=~\"(ab)*{}\"}}", "a|".repeat(100_000));
-    // Each takes megabytes once it is compiled.
+    // Each of these regular expressions takes megabytes when it is compiled.
     let heavy_regexes = format!("{{{}}}", "a=~\"((\\\\pL{10}){9})*\",".repeat(10_000));
     vec![
         query("a query of 1 MB", "1+".repeat(megabyte / 2) + "1", bad("bytes")),
@@ -139,7 +139,7 @@ fn attacks() -> Vec<Attack> {
     ]
 }
 
-/// Asks and compares, and returns how long it took.
+/// Sends the request, checks that the response is the expected error, and returns how long the request took.
 fn attempt(address: &str, attack: &Attack) -> Duration {
     let started = Instant::now();
     let url = format!("http://{address}{}", attack.path);

@@ -1,4 +1,4 @@
-//! Text comes in, and goes out again, whole or not at all: `quorate write`, `import --openmetrics`, `export`.
+//! Importing and exporting text, either completely or not at all: `quorate write`, `import --openmetrics` and `export`.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -27,7 +27,7 @@ fn fails(cluster: &Cluster, arguments: &[&str], input: &[u8]) -> String {
     said(&output)
 }
 
-/// How many samples are stored of what a selector matches.
+/// Returns the number of stored samples that a selector matches.
 fn count(cluster: &Cluster, selector: &str) -> u64 {
     let query = format!("sum(count_over_time({selector}[1d]))");
     instant_value(cluster.http(0), &query).unwrap_or_default() as u64

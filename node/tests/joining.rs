@@ -106,8 +106,8 @@ fn a_token_admits_one_node_however_often_it_is_killed() {
 
     let second = Machine::new(root.join("second"), &first.grpc);
 
-    // This keeps the authority from recording its signature, so the token is used up and the node is killed before it
-    // has a response.
+    // The obstacle keeps the authority from recording its signature. So the token is used up, and the node is killed
+    // before it has a response.
     let obstacle = root.join("certificates/authority/signed.new");
     fs::create_dir(&obstacle).unwrap();
     let killed = second.start(token);
@@ -214,7 +214,7 @@ fn a_used_token_gets_no_certificate_after_a_revocation() {
     assert_contains!(second.refusal(&token), "can't write");
     fs::remove_dir(&obstacle).unwrap();
 
-    // Revocations are recorded in whole seconds.
+    // Wait for the next second, because revocations are recorded in whole seconds.
     wait_until("the next second", || now_ms() / 1_000 > invited_s);
     let mut revoke = quorate();
     revoke.args(["cert", "revoke", "2", "--authority"]);
@@ -238,7 +238,8 @@ fn a_certificate_of_a_join_is_renewed_while_the_node_runs() {
             .ok()
     };
 
-    // Certificates are valid from an hour ago, so this one is due for renewal.
+    // A certificate's validity begins an hour before it is issued, so this short-lived certificate is already due for
+    // renewal.
     let folder = second.dir.join("certificates");
     let authority = root.join("certificates/authority");
     let key = NodeKey::open(&folder).unwrap();

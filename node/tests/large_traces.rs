@@ -1,4 +1,4 @@
-//! Reads and exports of a trace that exceeds what a search evaluates, or the memory of a query.
+//! Reads and exports of a trace that exceeds the size that a search evaluates, or the memory limit of a query.
 
 use quorate_ingest::spans::{SpanLimits, decode_json};
 use serde_json::{Value, json};
@@ -83,7 +83,8 @@ fn an_export_has_every_span_once_and_an_import_stores_it_once() {
         spans_in(&nodes.run("traces export --match {status=error}")).len(),
         3 * 200
     );
-    // The large trace begins before this range, so it is found both at the edge and in a page.
+    // The large trace begins before this range, so it is found twice: among the traces that cross the start of the
+    // range, and in a page.
     let late = json!({"traceId": format!("{LARGE:032x}"), "spanId": "f".repeat(16), "endTimeUnixNano": "5000000000"});
     send(
         &nodes,

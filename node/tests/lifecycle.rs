@@ -1,5 +1,5 @@
-//! A node's life from outside: it listens before it is ready and stops in order on SIGTERM. One test
-//! only, because signals and the panic hook are the process's.
+//! Tests a node's life from outside: it listens before it is ready, and stops in order on SIGTERM. There is only one
+//! test, because signals and the panic hook are global to the process.
 
 use std::sync::Arc;
 use std::time::Duration;

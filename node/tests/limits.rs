@@ -95,7 +95,7 @@ fn a_tenant_gets_all_of_its_limit_and_its_refusals_cost_no_further_entries() {
     let cluster = &Cluster::temporary(1, &[]);
     let at_ms = now_ms();
     set(cluster, "max_series=4000 --for default");
-    // Every shard takes a step of quota for a few series, and one shard needs the rest.
+    // First every shard takes a chunk of quota for a few series. Then one shard needs all the remaining quota.
     assert_eq!(write(cluster, 0, "few", 0..40, 40, at_ms).0, 204);
     assert_eq!(write(cluster, 0, "many", 0..4_000, 1, at_ms).0, 400);
     assert_eq!(
@@ -119,7 +119,7 @@ fn a_tenant_gets_all_of_its_limit_and_its_refusals_cost_no_further_entries() {
     for number in 0..50 {
         assert_eq!(write(cluster, 0, "late", number..number + 1, 50, at_ms).0, 400);
     }
-    // Each write adds one entry, and the rules group adds some of its own.
+    // Each write adds one entry, and the rules group adds some entries of its own.
     assert!(entries() - before < 75.0, "{before} entries, then {}", entries());
 }
 

@@ -12,8 +12,8 @@ use crate::support::{JSON, assert_contains, data, now_ms, post, wait_for};
 /// A selector for all lines. It has no spaces, because command lines are split at spaces.
 pub(crate) const ALL: &str = r#"{service_name=~".+"}"#;
 
-/// Returns a request with the lines of these numbers. Every third line belongs to `cart`, and each ten lines share a
-/// time.
+/// Returns a request with the lines of these numbers. Every third line belongs to `cart`, and each run of ten lines
+/// shares a timestamp.
 pub(crate) fn body(start_ms: i64, numbers: Range<i64>) -> String {
     let stream = |number: i64| {
         let service = if number % 3 == 0 { "cart" } else { "shop" };
@@ -135,7 +135,7 @@ fn following_survives_a_node(nodes: &mut Nodes, start_ms: i64) {
     assert_printed(100);
     push(nodes, 1, &body(start_ms, 100..120));
     nodes.kill(1);
-    // These are older than all that were printed.
+    // These lines are older than all lines that were printed so far.
     push(nodes, 2, &body(start_ms - 1_000, 120..140));
     assert_printed(140);
     push(nodes, 3, &body(start_ms, 140..150));

@@ -1,4 +1,5 @@
-//! History moves in from a Prometheus that keeps writing, and out to another: `import`, backfills and `export`.
+//! Moves history in from a Prometheus that keeps writing, and out to another Prometheus: `import`, backfills and
+//! `export`.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -179,9 +180,9 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
     wait_for("later samples", || {
         instant_value(ours, oldest_newest).filter(|time| *time > end as f64)
     });
-    // Prometheus can lose the first sample of a series that begins during a head compaction, so the long block duration
-    // keeps this Prometheus from compacting. The test of lost answers uses the default duration, with which Prometheus
-    // refuses samples that are an hour behind.
+    // The long block duration keeps this Prometheus from compacting, because Prometheus can lose the first sample of a
+    // series that begins during a head compaction. The test of lost answers uses the default duration, with which
+    // Prometheus refuses samples that are an hour behind.
     let flags = [RECEIVER, KEEPS_ALL, "--storage.tsdb.min-block-duration=100d"];
     let new = Prometheus::start(&desk.dir.path().join("new"), "", &flags);
     desk.ends_with(
@@ -344,7 +345,7 @@ fn another_cluster_gets_metadata_and_exemplars() {
 fn a_file_that_was_cut_off_is_completed() {
     let desk = Desk::start(&[]);
     let first = now_ms() / 1_000 - 10 * DAY;
-    // The names take several pieces.
+    // The names are long, so that the list of names takes several pieces.
     let name = "long_".repeat(20);
     let mut text = String::new();
     for family in 0..150 {
@@ -377,7 +378,7 @@ fn a_file_that_was_cut_off_is_completed() {
     assert_eq!(read("cut.om").unwrap(), whole);
     assert!(read("cut.om.quorate-export").is_err());
 
-    // This time, another file has replaced the one that was cut off.
+    // This time, another file has replaced the file that was truncated.
     cut_off();
     desk.put("cut.om", &"x".repeat(whole.len()));
     assert_eq!(desk.ends_with(0, line), "3000 samples of 300 series\n");

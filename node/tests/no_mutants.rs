@@ -1,4 +1,4 @@
-//! The program that people run contains no planted bug: not one of their names is in it.
+//! The released program contains no planted bug: none of the bugs' names occurs in it.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -11,15 +11,15 @@ use crate::support::{
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const IDLE: usize = 2_000;
-/// Flushes of every shard that have to work while the connections are open.
+/// The number of flushes of every shard that have to succeed while the connections are open.
 const FLUSHES: u64 = 3;
 
-/// Connections to a port of which every third begins a request and never ends it.
+/// Opens idle connections to a port. Every third connection begins a request and never ends it.
 fn idle(address: &str) -> Vec<TcpStream> {
     let connect = |number: usize| {
         let mut stream = TcpStream::connect(address).unwrap();
         if number.is_multiple_of(3) {
-            // The node may have closed it already.
+            // An error is ignored, because the node may have closed the connection already.
             let _closed = stream.write_all(b"POST /api/v1/write HTTP/1.1\r\nhost: ");
         }
         stream

@@ -26,7 +26,7 @@ fn large_queries_take_turns_and_give_their_memory_back() {
     assert_eq!(limit, f64::from(80 << 20));
     let start = first_s.to_string();
     let end = (first_s + STEPS).to_string();
-    // The one sample of each series is seen at all steps.
+    // Each series has one sample, which is visible at all steps.
     let ask = |query: &str| {
         let range = [
             ("start", &*start),
@@ -47,7 +47,7 @@ fn large_queries_take_turns_and_give_their_memory_back() {
         status == 422 && text.contains("read.max_memory_bytes_per_query"),
         "{status} {text}"
     );
-    // Each of these takes 50 MiB.
+    // Each of these queries takes 50 MiB.
     std::thread::scope(|scope| {
         let queries = [(); 6].map(|()| scope.spawn(|| ask("count(max by (pod) (load))")));
         while !queries.iter().all(|query| query.is_finished()) {

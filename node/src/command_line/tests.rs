@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 use super::help::GROUPS;
 
-/// Old flag names that had two meanings, and that now name a different flag.
+/// The old names of flags that are still in use as the current name of a different flag.
 const REASSIGNED: &[&str] = &["config", "end", "namespace", "nodes", "read", "state", "wait"];
 
 fn visible(command: &Command) -> impl Iterator<Item = &Command> {

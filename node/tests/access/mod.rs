@@ -98,7 +98,7 @@ fn a_user_logs_in_with_a_password_until_removed() {
         let request = request.header("authorization", format!("Basic {}", base64(login)));
         request.call().ok().map(|answer| answer.status().as_u16())
     };
-    // Nodes learn of a change within moments.
+    // Nodes learn of a change only after a moment, so wait for the expected status.
     let comes_to = |login: &str, status: u16| wait_until(login, || ask(login) == Some(status));
     comes_to("ann:any", 200);
     let command = |arguments: &[&str]| {
@@ -207,7 +207,7 @@ fn a_command_goes_through_the_proxy_of_the_environment() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let proxy = listener.local_addr().unwrap();
     let grpc = node.grpc.clone();
-    // Every tunnel leads to the node.
+    // A proxy that connects every tunnel to the node, whatever address the client asks for.
     std::thread::spawn(move || {
         for near in listener.incoming() {
             let mut near = near.unwrap();
@@ -216,14 +216,14 @@ fn a_command_goes_through_the_proxy_of_the_environment() {
                 .lines()
                 .map_while(Result::ok)
                 .find(String::is_empty);
-            // A client may hang up.
+            // Errors are ignored, because a client may hang up.
             let _ = near.write_all(b"HTTP/1.1 200 OK\r\n\r\n");
             for (mut from, mut to) in [(near.try_clone().unwrap(), far.try_clone().unwrap()), (far, near)] {
                 std::thread::spawn(move || std::io::copy(&mut from, &mut to));
             }
         }
     });
-    // No node has this port.
+    // No node listens on this port, so the command can succeed only through the tunnel.
     let endpoint = format!("--endpoint=node.localhost:{}", proxy.port());
     let mut command = quorate();
     command
@@ -263,8 +263,8 @@ fn an_export_logs_in_where_it_sends() {
     assert_contains!(refusal(&mut node.admin(dir, &export)), "tls_config.ca_file");
 }
 
-/// The nodes change one at a time while samples are written. First they get certificates, and then they accept nothing
-/// without one.
+/// The nodes are reconfigured one at a time while samples are written. First they get certificates, and then they
+/// refuse all clients without a certificate.
 #[test]
 #[ignore = "long: make test-long"]
 fn an_open_cluster_becomes_a_safe_one_without_losing_a_sample() {
@@ -320,7 +320,8 @@ fn an_open_cluster_becomes_a_safe_one_without_losing_a_sample() {
                     let mut all = status["nodes"].as_array()?.iter();
                     all.all(|node| node["reachable"] == true).then_some(())
                 });
-                // One write may have begun before the node was back; the second did not.
+                // Wait for two writes. The first may have begun before the node was back, but the second began
+                // afterwards.
                 let before = written.load(Ordering::Relaxed);
                 wait_until("two writes beside the changed node", || {
                     assert!(!writer.is_finished(), "a write failed");
@@ -356,7 +357,8 @@ fn an_open_cluster_becomes_a_safe_one_without_losing_a_sample() {
     );
 }
 
-/// Quorate and Prometheus respond alike with the same file, except to probes, which can't log in here.
+/// With the same file, Quorate and Prometheus respond alike. Health probes are the exception: Quorate requires no login
+/// for them, because they can't log in.
 #[test]
 fn a_web_configuration_file_means_what_it_means_to_prometheus() {
     const TEST: &str = "a_web_configuration_file_means_what_it_means_to_prometheus";

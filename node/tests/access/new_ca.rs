@@ -1,4 +1,4 @@
-//! A cluster outlives its CA, by the commands that its errors advise.
+//! A cluster keeps working after its CA is replaced by the commands that its errors advise.
 
 use std::fs;
 use std::path::Path;
@@ -10,7 +10,7 @@ use crate::support::commands::{output, refusal, succeeded, write_text};
 use crate::support::secured::{Node, certificates, certificates_of};
 use crate::support::{assert_contains, quorate, wait_for};
 
-/// The `quorate` command that an error advises, without what it is piped into.
+/// Returns the `quorate` command that an error advises, without any pipe that follows it.
 fn advised(error: &str) -> &str {
     let (_, advice) = error.split_once("`quorate ").expect(error);
     advice.split(['`', '|']).next().unwrap()
@@ -92,8 +92,8 @@ fn data_tokens_and_backups_outlast_a_lost_ca_and_a_leaked_one() {
     a_pod_advises_a_ca_for_its_volume(dir, &replace);
 }
 
-/// Checks the advice that a pod gives. Only the chart's test starts pods with such a CA, because they need their own
-/// ports.
+/// Checks the advice that a pod prints. Only the chart's test starts pods with the advised CA, because pods need ports
+/// of their own.
 fn a_pod_advises_a_ca_for_its_volume(dir: &Path, for_machines: &str) {
     fs::create_dir(dir.join("volume")).unwrap();
     fs::rename(dir.join("data-1"), dir.join("volume/node-1")).unwrap();

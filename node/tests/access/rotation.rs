@@ -1,4 +1,4 @@
-//! Credentials expire and are replaced while samples arrive. Not one is lost.
+//! Credentials expire and are replaced while samples arrive. No sample is lost.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -20,10 +20,11 @@ use crate::support::{Prometheus, TIMEOUT, data, is_missing, now_ms, say, wait_fo
 
 /// The number of series of the target, which is scraped twice a second.
 const SERIES: usize = 250;
-/// Each name is used for a way to log in, for the queue that uses it, and for the tenant that the queue writes to.
+/// Each name identifies three things: a way to log in, the remote-write queue that logs in that way, and the tenant
+/// that the queue writes to.
 const LOGINS: [&str; 4] = ["tls_config", "basic_auth", "authorization", "oauth2"];
 
-/// A real Prometheus that sends all it scrapes to a node, once by each login.
+/// A real Prometheus that sends all scraped samples to a node, once with each login.
 struct Agent<'a> {
     dir: &'a Path,
     node: &'a Node,
@@ -165,7 +166,7 @@ fn a_prometheus_loses_nothing_while_its_credentials_change() {
         for tenant in ["basic_auth", "authorization"] {
             give_token(dir, &node, tenant, &format!("{seconds}s"));
         }
-        // Nodes allow a minute for clocks that differ.
+        // Subtract a minute, because nodes allow that much clock skew when they check the expiry.
         *provider.state.lock().unwrap() = State::new(secret, now_ms() / 1_000 + i64::from(seconds) - 60);
         std::fs::write(dir.join("oauth2"), secret).unwrap();
     };
@@ -227,7 +228,7 @@ fn our_own_sender_takes_a_new_token_from_its_file() {
     assert_eq!(runtime.block_on(writer).unwrap().unwrap().samples_rejected(), 0);
 }
 
-/// An identity provider on this machine, which gives tokens to one client. It is also the target.
+/// An identity provider on this machine, which gives tokens to one client. It is also the scrape target.
 struct Provider {
     url: String,
     state: Arc<Mutex<State>>,

@@ -140,7 +140,8 @@ fn http_configs(server: &str) -> Vec<Value> {
     ]
 }
 
-/// The receiver `all` sends to `server` alone. `unused` has the kinds that can't be sent there.
+/// Returns two receivers. The receiver `all` sends only to `server`. The receiver `unused` has the integrations that
+/// can't be pointed at `server`.
 fn receivers(server: &str) -> Value {
     let api = format!("http://{server}/");
     let hook = format!("http://{server}/canary?key=canary");
@@ -245,7 +246,7 @@ fn no_secret_of_a_receiver_is_shown_anywhere() {
     assert_no_canary(dir, shown);
 }
 
-/// Jobs whose scrapes and discoveries fail at `server` or before.
+/// Returns jobs whose scrapes and discoveries fail at `server`, or before they reach it.
 fn scrape_jobs(server: &str) -> Vec<Value> {
     let url = format!("http://{server}");
     let with_login = format!("http://ann:canary@{server}");
@@ -314,7 +315,7 @@ fn no_secret_of_a_scrape_job_is_shown_anywhere() {
         std::fs::write(&file, format!("scrape_configs: [{{job_name: a, {keys}}}]")).unwrap();
         shown.push(check());
     }
-    // What a failed `expect` or `assert` would print.
+    // This is the output that a failed `expect` or `assert` would print.
     shown.push(format!(
         "{:?}",
         quorate_scrape_discovery::ScrapeConfig::read(&text, &Default::default()).unwrap()

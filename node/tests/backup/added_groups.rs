@@ -39,9 +39,11 @@ fn records_in(nodes: &Nodes, (name, ids): (&str, RangeInclusive<u64>)) -> u64 {
     })
 }
 
-/// A cluster with 70 traces and 72 lines, of which 30 and 12 are from before it got more groups.
+/// Returns a cluster with 70 traces and 72 lines. Of these, 30 traces and 12 lines were written before the cluster got
+/// more groups.
 fn grown(store: &Store) -> Nodes {
-    // Added groups take records a quarter of an hour later, so the cluster begins in the past.
+    // Added groups take records only a quarter of an hour after they were added, so the cluster's clock begins in the
+    // past.
     let mut nodes = store.nodes(&["--traces-metrics-interval=1s"]);
     nodes.set_clock_minutes(-30);
     let mut nodes = nodes.bootstrapped(3, 3);

@@ -36,7 +36,8 @@ pub(super) fn total(nodes: &Nodes) -> f64 {
     value(nodes, 1, ALL) / SERIES as f64
 }
 
-/// Why the archive can't be read. The command line would retry for half a minute.
+/// Returns the error with which a read of the archive fails. It doesn't use the command line, which would retry for
+/// half a minute.
 fn refusal(nodes: &Nodes) -> String {
     let (status, text) = get(nodes.http(1), "/api/v1/query", &[("query", ALL)]);
     assert_eq!(status, 503, "{text}");
@@ -50,7 +51,7 @@ fn archived_samples_are_read_deleted_copied_and_restored() {
     import(&nodes, "first");
     nodes.run("backup create");
 
-    // Nothing is cached yet.
+    // Nothing is cached yet, so reads of the archive fail without the store.
     store.take_away(&nodes);
     assert_contains!(refusal(&nodes), "the archived samples of");
     assert_eq!(value(&nodes, 1, RECENT), 24.0 * SERIES as f64);
@@ -217,7 +218,7 @@ fn a_rule_turns_to_the_replica_that_can_read_the_store() {
         writeln!(rules, "- {{name: g{group}, interval: 1s, rules: [{rule}]}}").unwrap();
     }
     nodes.apply("rules apply", &rules);
-    // The first evaluations may all ask the node that has the store.
+    // Wait for a failed read, because the first evaluations may all ask the node that has the store.
     wait_until("a failed read of the store", || {
         let failed = |node| metric(&nodes, node, "quorate_archive_failed_requests_total");
         failed(1) + failed(2) > 0.0

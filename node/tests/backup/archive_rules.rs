@@ -39,7 +39,7 @@ fn a_survivor_that_missed_the_start_of_archiving_keeps_the_archive() {
     );
     nodes.stop(4);
     nodes.run("cluster limits set local_retention=2d");
-    // The second backup lists what the first has archived.
+    // The second backup refers to the data that the first backup has archived.
     nodes.run("backup create");
     nodes.run("backup create");
     (1..=3).for_each(|node| nodes.kill(node));
@@ -69,7 +69,7 @@ fn nothing_is_archived_until_every_replica_has_read_it() {
     assert_contains!(said, "node 3: its", "waits for the next backup");
     assert_eq!(archived_days(&nodes), 0);
 
-    // A node that is down holds nothing up.
+    // A node that is down blocks nothing.
     nodes.stop(3);
     wait_until("archived days", || {
         nodes.try_run("backup create");
@@ -138,7 +138,7 @@ fn a_store_that_is_gone_is_begun_anew_only_by_its_own_command() {
     nodes.run("backup accept-store --yes");
     nodes.assert_refused("archive status", "archived data is lost");
 
-    // The former store turns up again, and nothing has moved to the new one meanwhile.
+    // The former store becomes available again, and no data has moved to the new store meanwhile.
     fs::rename(store.path("away"), store.path("former")).unwrap();
     store.take_away(&nodes);
     fs::rename(store.path("former"), &store.url).unwrap();
@@ -241,7 +241,8 @@ fn headers_that_are_written_again_open_with_the_key_that_all_nodes_have() {
     let mut nodes = store.nodes(&LIMITS).bootstrapped(2, 2);
     import(&nodes, "first");
     nodes.run("backup create");
-    // Whichever node coordinates the next backup has a first key that the other lacks.
+    // Each node gets a first key that the other node lacks, so it doesn't matter which node coordinates the next
+    // backup.
     for node in [1, 2] {
         let keys = store.path(&format!("keys-{node}"));
         fs::write(

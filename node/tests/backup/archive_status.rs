@@ -78,8 +78,9 @@ fn reads_fail_with_the_reason(nodes: &Nodes) {
     assert_eq!(listed("/api/v1/label/job/values")[0], "first");
 }
 
-/// Checks that queries of recent data aren't blocked by one that hangs in the store. With `read.max_concurrent=1`, the
-/// hanging query and its parts hold all permits of their queues. Returns the objects that the hanging query has read.
+/// Checks that queries of recent data aren't blocked by a query that hangs in the store. With `read.max_concurrent=1`,
+/// the hanging query and its parts hold all permits of their queues. Returns the objects that the hanging query has
+/// read.
 fn recent_queries_pass_one_that_hangs(nodes: &Nodes, bucket: &MockBucket) -> BTreeSet<String> {
     let (release, released) = mpsc::channel::<()>();
     let (note_key, keys) = mpsc::channel();

@@ -49,14 +49,16 @@ fn archived_spans_and_lines_are_read_deleted_and_restored() {
     wait_until("the counts of records", || {
         (1..=3).all(|node| stored(node) == [150.0, 500.0])
     });
-    // Spans that are not counted yet would be read from the archive, and so be cached.
+    // Wait until the span metrics have counted all spans. Otherwise that count would read the spans from the archive
+    // later, and so put them into the cache.
     await_value(&nodes, "sum(traces_spanmetrics_calls_total)", "150");
     wait_until("all replicas have dropped their copies", || {
         nodes.run("backup create");
         (1..=3).all(|node| stored(node) == [0.0; 2])
     });
 
-    // Nothing is cached yet. A recent trace is one that is more than an hour later than the archived ones.
+    // Nothing is cached yet, so reads of the archive fail without the store. A trace counts as recent if it is more
+    // than an hour later than the archived traces.
     store.take_away(&nodes);
     let (status, text) = trace(&nodes, 7);
     assert!(

@@ -1,4 +1,4 @@
-//! Buckets that throttle, are away, or are immutable.
+//! Buckets that throttle, are unavailable, or are immutable.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -9,7 +9,8 @@ use super::mock_bucket::{MockBucket, Refusal, Request};
 use super::{samples, write};
 use crate::support::assert_contains;
 
-/// Refuses all requests for some time, from the first write of a key with this prefix on.
+/// Returns a rule that refuses all requests for some time. The outage begins at the first write of a key with this
+/// prefix.
 fn outage(prefix: &'static str, length: Duration) -> impl FnMut(&Request<'_>) -> Refusal {
     let mut began = None;
     move |request| {
@@ -38,7 +39,8 @@ fn a_bucket_that_throttles_and_allows_one_write_a_second_works() {
     });
     let nodes = store.nodes(&[]).bootstrapped(1, 1);
     nodes.run("backup create");
-    // The backup before a change doesn't wait for an outage to end, so it succeeds only if its requests are retried.
+    // The backup that precedes a change doesn't wait for an outage to end. So it succeeds only if its individual
+    // requests are retried.
     bucket.set_rule(outage("backups/", Duration::from_secs(2)));
     nodes.run("cluster limits set retention=1d --yes");
     assert_eq!(store.backups(&nodes).len(), 2);

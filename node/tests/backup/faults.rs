@@ -147,7 +147,7 @@ fn a_store_that_is_gone_stops_deletions_and_no_writes() {
     await_failing(1.0);
     let absent = format!("backup create --to {}", store.path("absent").display());
     nodes.assert_refused(&absent, "create or mount this directory");
-    // An upload that was running may have created it again.
+    // The directory may exist already, because an upload that was still running may have created it again.
     fs::create_dir_all(&store.url).unwrap();
     nodes.assert_refused("backup create", "check that it is mounted");
     nodes.assert_refused("backup status", "the last backup has failed");
@@ -175,7 +175,7 @@ fn a_change_that_is_repeated_after_a_timeout_uses_the_backup_of_its_first_attemp
     let store = Store::directory();
     let nodes = store.nodes(&["--store-bytes-per-second=1MiB"]).bootstrapped(1, 1);
     // Only the first attempt has a short timeout. If a repeated attempt timed out just before it made its change, the
-    // next one would cause another backup.
+    // attempt after it would cause another backup.
     let time_out = |job: &str, change: &str| {
         write(&nodes, 1, job, 20_000);
         nodes.assert_refused(&format!("{change} --timeout 1s"), "repeat the command");

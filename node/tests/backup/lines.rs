@@ -80,7 +80,7 @@ fn restores_that_overlap_and_are_cut_off_by_kills_add_each_line_once() {
         killed.iter().for_each(|node| nodes.kill(*node));
         killed.iter().for_each(|node| nodes.start_again(*node));
         nodes.await_all_ready();
-        // A restore that has succeeded guarantees all lines. The manual says to repeat one that has failed.
+        // A successful restore guarantees that all lines are back. The manual says to repeat a restore that has failed.
         if !restores
             .map(|mut restore| restore.wait().unwrap().success())
             .contains(&true)

@@ -17,7 +17,7 @@ impl MockBucket {
         MockBucket::behind(|_| None)
     }
 
-    /// Starts a bucket behind a proxy, which may respond itself.
+    /// Starts a bucket behind a proxy. The proxy may answer a request itself instead of passing it on.
     pub(super) fn behind(
         proxy: impl Fn(&quorate_mocks::Request) -> Option<Response> + Send + Sync + 'static,
     ) -> (MockBucket, Store) {

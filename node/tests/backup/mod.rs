@@ -89,8 +89,9 @@ impl Store {
         newest["backup"].as_str().unwrap().to_owned()
     }
 
-    /// Moves the store's directory to `away`. The thinning after a backup would create it again, so this first waits
-    /// for a backup to another store. That backup runs after the thinning, and has no thinning of its own.
+    /// Moves the store's directory to `away`. The thinning that follows a backup would create the directory again, so
+    /// this first waits for a backup to another store. That backup runs after any pending thinning, and has no thinning
+    /// of its own.
     fn take_away(&self, nodes: &Nodes) {
         let other = Store::directory();
         nodes.run(&format!("backup create --to {}", other.url));
@@ -111,7 +112,7 @@ impl Store {
     }
 }
 
-/// Gives each of the series of a job this many samples, which can't be compressed.
+/// Writes `samples` incompressible samples to each series of a job.
 pub(crate) fn write(nodes: &Nodes, node: u64, job: &str, samples: i64) {
     let end_ms = now_ms();
     for instance in 0..SERIES {
@@ -150,7 +151,8 @@ pub(crate) fn samples(nodes: &Nodes, node: u64, job: &str) -> f64 {
     ) / SERIES as f64
 }
 
-/// Asserts that each series of a [load](crate::support::load::Load) has all rounds up to this one, and no gap after it.
+/// Asserts that each series of a [load](crate::support::load::Load) has all rounds up to `acknowledged`, and no gap in
+/// any later rounds.
 fn assert_rounds(nodes: &Nodes, node: u64, acknowledged: u32) {
     let whole = format!("count(count_over_time(rounds[1h]) == max_over_time(rounds[1h]) >= {acknowledged})");
     assert_eq!(value(nodes, node, &whole), TARGETS as f64, "{whole}");

@@ -1,4 +1,4 @@
-//! What a backup has, whatever happens while it is made, and what a restored cluster does with it.
+//! Tests what a backup contains if things happen while it is made, and how a cluster that is restored from it behaves.
 
 use quorate_test_support::process::KillOnDrop;
 use serde_json::{Value, json};
@@ -67,7 +67,7 @@ fn is_quiet_until_resumed(nodes: &Nodes, hook: &Hook) {
     nodes.assert_refused("backup create", "quorate cluster resume");
     write(nodes, 2, "later", 1);
     assert!(delete(nodes, "later", false).1.contains("nothing was changed"));
-    // Rules and scrapes would have had two turns by then.
+    // If rules and scrapes were running, they would have run twice by that time.
     let quiet_until = value(nodes, 1, "vector(time())") + 2.5;
     wait_until("the clock", || value(nodes, 1, "vector(time())") > quiet_until);
     assert_eq!((scrapes(), value(nodes, 1, "count(ALERTS)")), (restored, 0.0));

@@ -1,4 +1,4 @@
-//! The explanation and the backup before a shorter retention.
+//! Tests the explanation that is shown, and the backup that is made, before the retention is shortened.
 
 use super::Store;
 use crate::support::assert_contains;

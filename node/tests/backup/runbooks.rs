@@ -76,7 +76,8 @@ fn the_nodes_of_a_lost_zone_are_removed() {
     );
 }
 
-/// Kills nodes, and runs the dry run of the runbook as soon as the survivors miss them. Returns what it says.
+/// Kills nodes, and runs the runbook's dry run as soon as the survivors notice that the nodes are down. Returns the
+/// output of the dry run.
 fn lose_nodes_2_and_3(nodes: &mut Nodes, runbook: &mut Runbook) -> String {
     let dry_run = runbook.next();
     nodes.assert_refused(&dry_run, "still answers");
@@ -174,7 +175,8 @@ fn a_damaged_backup_is_refused_for_a_recovery_and_an_earlier_one_is_chosen() {
     nodes.run("backup create");
     lose_nodes_2_and_3(&mut nodes, &mut runbook);
     for object in store.objects().iter().filter(|object| !intact.contains(object)) {
-        // Index objects are smaller than this offset, so the damage is found only by reading the samples.
+        // Index objects are smaller than this offset and stay intact, so the damage is found only by reading the
+        // samples.
         let mut bytes = std::fs::read(object).unwrap();
         bytes.iter_mut().skip(10_000).take(1).for_each(|byte| *byte ^= 1);
         std::fs::write(object, bytes).unwrap();

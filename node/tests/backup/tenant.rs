@@ -183,7 +183,7 @@ fn spans_are_restored_once_and_counted_once() {
         &["900 spans in the backup: 900 added"],
     );
     assert_eq!([trace("default"), trace("copy")], [original.clone(), original]);
-    // Every group counts in the order of its log, so these are counted after the restored spans.
+    // Every group counts spans in the order of its log, so these new spans are counted after the restored spans.
     traces::send(&nodes, 1, &body(301..351, 10));
     await_value(&nodes, "sum(traces_spanmetrics_calls_total)", "1050");
     assert_eq!(search(&nodes, 3, "{}"), Vec::from_iter(1..351));

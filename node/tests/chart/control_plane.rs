@@ -55,7 +55,7 @@ impl Api {
              --service-account-signing-key-file sa.key --service-account-issuer {url} --token-auth-file tokens.csv \
              --authorization-mode RBAC --service-cluster-ip-range 198.51.100.0/24"
         ));
-        // Probes don't verify certificates either.
+        // Certificates aren't verified, just as the probes of Kubernetes don't verify them.
         let tls = ureq::tls::TlsConfig::builder()
             .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
             .disable_verification(true)

@@ -1,5 +1,5 @@
-//! Argo CD syncs only if an object other than a hook differs. So each value that changes a hook must change such an
-//! object too.
+//! Argo CD syncs only if an object other than a hook differs. So each value that changes a hook must also change an
+//! object that isn't a hook.
 
 use std::fs;
 
@@ -13,14 +13,15 @@ const ALL_VALUES: &str = include_str!("all_values.yaml");
 /// A release with the values that conflict with those of `all_values.yaml`.
 const MORE_VALUES: &str =
     "kubeStateMetrics: {existing: {namespace: kube-system, selector: {app: a}, port: 9090}}";
-/// Alternative settings for the values that depend on each other, and so can't go back to their defaults one at a time.
+/// Alternative settings for values that depend on each other. Such values can't be reset to their defaults one at a
+/// time.
 const SECOND_SETTINGS: &str = "
 backups: {url: 's3://other', keySecret: other}
 gateway: {host: other.example.com, parentRefs: [{name: other}]}
 networkPolicy: {clients: [{podSelector: {}}], nodeCidrs: [198.51.100.0/24]}
 ";
 
-/// A render, divided as Argo CD divides it.
+/// A render of the chart, divided into hooks and other objects as Argo CD divides it.
 #[derive(PartialEq)]
 struct Render {
     hooks: Vec<String>,
@@ -48,7 +49,7 @@ fn leaves(values: &Value, pointer: &str) -> Vec<String> {
     entries.iter().flat_map(below).collect()
 }
 
-/// The values with another setting at a pointer.
+/// Returns the values, with the value at `pointer` replaced by `setting`.
 fn with(mut values: Value, pointer: &str, setting: Value) -> Value {
     let mut slot = &mut values;
     for key in pointer.split('/').skip(1) {
@@ -105,7 +106,7 @@ fn conda_a_change_of_any_value_changes_an_object_that_is_no_hook() {
             unnoticed.push(pointer);
         }
     }
-    // The chart refuses every other setting of this value. A parent chart reads it.
+    // `enabled` is the only exception. It is meant for a parent chart, and this chart refuses any other setting of it.
     assert_eq!(unnoticed, ["/enabled"]);
 }
 

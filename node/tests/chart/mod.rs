@@ -152,7 +152,8 @@ impl Release {
     }
 
     /// Checks that an upgrade without the Secret advises a command. With the CA from that command, an installation over
-    /// the kept claims continues the cluster. The test's kubelet doesn't update the files of running pods.
+    /// the retained claims continues the same cluster. The release is reinstalled because the test's kubelet doesn't
+    /// update the files of running pods.
     fn replace_lost_ca(&self) {
         let cluster = self.recorded_cluster();
         run("kubectl delete secret/quorate-authority");
@@ -179,8 +180,8 @@ impl Release {
         assert_eq!(self.recorded_cluster(), cluster);
     }
 
-    /// Checks that empty pods aren't mistaken for the cluster that had the data, until the value allows them to
-    /// bootstrap.
+    /// Checks that empty pods aren't mistaken for the cluster that had the data, until the value `allowBootstrap` lets
+    /// them bootstrap.
     fn lose_all_volumes(&self) {
         let restart = || {
             run("kubectl scale statefulset/quorate --replicas 0");

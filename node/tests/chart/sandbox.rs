@@ -83,7 +83,8 @@ impl Sandbox {
                 format!("{name}.{subdomain}.{NAMESPACE}.svc.cluster.local"),
                 ip.clone(),
             );
-            // The file is mounted, so it is overwritten in place, and never gets shorter.
+            // The file is bind-mounted, so it has to be overwritten in place. The addresses are padded, so that the
+            // file never gets shorter.
             let lines: Vec<String> = hosts
                 .0
                 .iter()

@@ -1,4 +1,5 @@
-//! What the values render and refuse, and what the API server makes of it. No pod runs here.
+//! Tests which objects the chart renders for given values, which values it refuses, and whether the API server accepts
+//! the objects. No pod runs here.
 
 use std::fs;
 use std::process::Command;
@@ -14,7 +15,7 @@ use crate::support::wait_until;
 
 const ALL_VALUES: &str = include_str!("all_values.yaml");
 const GUIDE: &str = include_str!("../../../docs/guides/from-kube-prometheus-stack.md");
-/// A namespace that allows the agent, unlike that of the test's release.
+/// A namespace whose security level allows the agent. The namespace of the test's release doesn't allow it.
 const PRIVILEGED: &str = "privileged";
 /// The test's API server lacks the CustomResourceDefinitions of these groups.
 const FOREIGN_GROUPS: [&str; 2] = ["traefik.io", "gateway.networking.k8s.io"];
@@ -24,7 +25,7 @@ const NEWER_VALUES: &str = "enabled fullnameOverride commonLabels scaleGuard all
     kubeStateMetrics agent rules.kubernetes rules.kubernetesEvents rules.kubeStateMetrics dashboards.slos \
     dashboards.kubernetes monitors.secretNames monitors.dashboardSelector monitors.writeStatus extraVolumes \
     extraVolumeMounts";
-/// Values for `--set`, and a part of the error that each gets.
+/// Values for `--set` that the chart refuses, each with a part of the expected error.
 const REFUSALS: &[(&str, &str)] = &[
     ("storage.sise=1Gi", "sise"),
     ("replicas=2", "at least 3, or 1"),
@@ -204,7 +205,7 @@ fn check_defaults() {
             assert!(mount["name"] != "host" || container["securityContext"]["runAsNonRoot"] == true);
         }
     }
-    // A step that failed after `grow` would leave the pods without their StatefulSet.
+    // `grow` must be the last step. A step that failed after `grow` would leave the pods without their StatefulSet.
     for job in ["quorate-prepare", "quorate-rollback"] {
         let commands = objects.commands(job);
         let last = commands.lines().last().unwrap();
@@ -272,7 +273,8 @@ fn check_switches() {
     }
 }
 
-/// Helm sees the namespace's level and leaves the agent out, and the restricted profile allows every other pod.
+/// Checks that Helm detects the namespace's security level and leaves the agent out, and that the restricted profile
+/// allows every other pod.
 fn check_restricted_namespace() {
     let flags = format!("--namespace {NAMESPACE} --dry-run=server --set kubeStateMetrics.image=localhost/a");
     let objects = Objects::render(&flags);
@@ -281,7 +283,8 @@ fn check_restricted_namespace() {
     assert!(notes.contains("this one is restricted"), "{notes}");
 }
 
-/// The new parts are off, and the immutable fields are those of 0.6.0.
+/// Checks that with the values of 0.6.0, the newer parts of the chart are off, and the immutable fields are the same as
+/// in 0.6.0.
 fn check_older_values() {
     let names = NEWER_VALUES.split_whitespace();
     let values: Vec<String> = names.map(|name| format!("{name}=null")).collect();

@@ -27,7 +27,7 @@ fn a_node_can_be_stopped_only_while_the_others_have_a_quorum() {
     assert_eq!(two["groups"].as_array().unwrap().len(), 6, "{two}");
 
     nodes.stop(3);
-    // The entries that still arrive for its stopped groups are no errors.
+    // Entries that still arrive for the node's stopped groups must not be logged as errors.
     assert!(!nodes.log(3).contains("failed to send RaftMsg"));
     nodes.run("cluster can-stop 3 --wait 1m");
     let text = nodes.try_run("cluster can-stop 1").stdout;
@@ -37,7 +37,7 @@ fn a_node_can_be_stopped_only_while_the_others_have_a_quorum() {
     nodes.run("cluster can-stop 1 --wait 1m");
     load.finish();
 
-    // Node 4 has no voter, but the node that is asked can't know whether that still holds.
+    // Node 4 has no voter, but the node that is asked can't know whether that is still true.
     nodes.run("cluster set rebalance=false");
     nodes.join(4);
     nodes.run("cluster drain 4");

@@ -22,7 +22,7 @@ const STEP_MS: i64 = 15_000;
 const PAUSE: Duration = Duration::from_millis(200);
 const MOVES_LIMIT: Duration = Duration::from_secs(240);
 
-/// Work in rounds, each through other nodes than the one before.
+/// A workload that runs in rounds. Each round uses different nodes from the round before.
 struct Work<'a> {
     nodes: &'a Nodes,
     /// The start time, which is a multiple of the step.
@@ -54,7 +54,8 @@ impl Work<'_> {
         self.post(0, "/v1/metrics", &json!({"resourceMetrics": resources}));
     }
 
-    /// Adds a series to steps that the nodes have cached. Another node must count it at once.
+    /// Writes a new series into the range of steps that the nodes have cached. A query on another node must count the
+    /// series at once.
     fn write_late_and_query(&self) {
         let sample = (self.start_ms - 60 * STEP_MS, 1.0);
         let labels = [("__name__", "late"), ("instance", &self.rounds.to_string())];
@@ -81,7 +82,8 @@ impl Work<'_> {
     fn round(&mut self) {
         self.rounds += 1;
         self.send_deltas(self.rounds);
-        // The first delta is sent again, also to replicas that got it only by a move.
+        // The first delta is sent again. It must be recognized as a duplicate even by replicas that got it only through
+        // a move.
         self.send_deltas(1);
         self.write_late_and_query();
         let alert =
@@ -90,7 +92,7 @@ impl Work<'_> {
         std::thread::sleep(PAUSE);
     }
 
-    /// Works until `node` is in `state` and nothing moves.
+    /// Runs rounds until `node` is in `state` and no replica is moving.
     fn until_at_rest(&mut self, node: u64, state: &str) {
         let began = Instant::now();
         loop {

@@ -53,7 +53,7 @@ fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
     assert_eq!(nodes.member(1)["state"], "active");
     assert_eq!(nodes.run("cluster drain 1"), "Drained node 1.\n");
     nodes.await_voters(&[2, 3, 4]);
-    // The command knows only the node that it removes.
+    // The command is given only the address of the node that it removes.
     nodes.run(&format!("cluster remove 1 --endpoint {}", nodes.grpc(1)));
     let (status, log) = nodes.await_exit(1);
     assert!(

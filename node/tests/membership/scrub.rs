@@ -10,11 +10,11 @@ use crate::support::{assert_contains, exposed_metric, float_series, get, now_ms,
 const SERIES: u64 = 40;
 /// With noise as values, each shard gets a file of several blocks.
 const SAMPLES: i64 = 2_000;
-/// A property of the files that shards write. The log's files lack it.
+/// A RocksDB property that only the files written by shards have. The log's files lack it.
 const INGESTED: &[u8] = b"external_sst_file";
 /// Among the files that shards write, only those with samples are this large.
 const MIN_FILE_BYTES: usize = 40_000;
-/// More entries than a flush leaves in the log, so that a new replica needs a snapshot.
+/// A number of entries that exceeds what a flush leaves in the log, so that a new replica needs a snapshot.
 const ENTRIES: i64 = 600;
 
 /// Writes the samples, which end before `end_ms`.
@@ -115,8 +115,8 @@ fn rotten_leaders_and_followers_are_repaired_from_the_intact_replica() {
     assert_eq!(found, [4.0, 4.0, 0.0]);
     assert_contains!(nodes.run("audit --json"), "start a scrub");
 
-    // No command is needed if a node finds the damage on its own. Searches for rows of other replicas read a file's
-    // first block too.
+    // No command is needed if a node finds the damage by itself. The damage is in each file's first block, which even
+    // searches for the rows of other replicas read.
     let rotten = rot(&mut nodes, 3, 0);
     wait_until("a reader that meets the damage", || {
         read(&nodes, 3, end_ms - 1_000);

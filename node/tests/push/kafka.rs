@@ -18,7 +18,7 @@ const ALL_TOPICS: (&str, &str) = (
     "QUORATE_KAFKA_TOPICS",
     "influx=influx,otlp=otlp_json,remote=remote_write",
 );
-/// Each of these counts the messages that one partition has got from `send`.
+/// Each of these queries counts the messages that one partition has got from `send`.
 const COUNTS: [&str; 4] = [
     "min(sum_over_time(line_value[1h]))",
     "max(sum_over_time(line_value[1h]))",
@@ -95,7 +95,7 @@ fn every_message_is_stored_once_when_its_reader_is_killed() {
     let settings = [
         ("QUORATE_KAFKA_BROKERS", &*addresses),
         ALL_TOPICS,
-        // With this commit interval, the next reader repeats all that was stored.
+        // With this commit interval, the next reader reads all stored messages again.
         ("QUORATE_KAFKA_COMMIT_INTERVAL", "1h"),
     ];
     let cluster = Cluster::temporary(3, &settings);

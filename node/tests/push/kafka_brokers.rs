@@ -1,4 +1,5 @@
-//! Kafka brokers with one partition, for what librdkafka's mock can't do: disagree about the leader, and lose messages.
+//! Fake Kafka brokers with one partition. Unlike librdkafka's mock, they can disagree about the leader, and lose
+//! messages.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -228,7 +229,7 @@ impl Brokers {
         request.advance(request.len() - 28);
         let epoch = request.get_i32();
         let offset = request.get_i64() as usize;
-        // A broker waits for messages.
+        // Imitate a broker's wait for new messages.
         std::thread::sleep(Duration::from_millis(50));
         let mut broker = self.get(own);
         let mut records = Vec::new();

@@ -1,4 +1,4 @@
-//! Kafka's leaders change, its logs lose messages, and a node can't reach it.
+//! Tests in which Kafka's leaders change, Kafka's logs lose messages, or a node can't reach Kafka.
 
 use std::path::Path;
 
@@ -103,7 +103,7 @@ fn a_tail_that_was_replaced_during_a_restart_is_read() {
     }
 }
 
-/// Release 0.6.0 stores no epoch either, so nothing says where the logs diverge.
+/// The offset has no epoch, like an offset that release 0.6.0 stored. So nothing says where the logs diverge.
 #[test]
 #[ignore = "long: make test-long"]
 fn an_offset_without_an_epoch_skips_nothing_of_a_shorter_log() {
@@ -183,7 +183,7 @@ fn a_node_that_cannot_reach_kafka_gives_its_partition_up() {
     brokers.get(reader as usize).is_down = true;
     nodes.stop(reader);
     nodes.restart(reader);
-    // Leadership would return to the restarted node within this many messages.
+    // If leadership were going to return to the restarted node, it would do so within this number of messages.
     let others = Vec::from_iter((1..=3).filter(|id| *id != reader));
     for n in 1..5 {
         brokers.get(0).append("first", n..n + 1);

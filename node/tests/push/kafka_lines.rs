@@ -17,7 +17,7 @@ fn every_line_is_stored_once_when_its_reader_is_killed() {
     let settings = [
         format!("--kafka-brokers={addresses}"),
         "--kafka-topics=remote=json_logs[message=msg&labels=host,app&extra_label=env=prod]".to_owned(),
-        // With this commit interval, the next reader repeats all that was stored, in other batches.
+        // With this commit interval, the next reader reads all stored messages again, in different batches.
         "--kafka-commit-interval=1h".to_owned(),
     ];
     let mut nodes = Nodes::new(&settings).bootstrapped(3, 3);

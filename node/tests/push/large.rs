@@ -1,4 +1,5 @@
-//! The largest request that a node takes, all for one shard, is stored whole by each protocol (ACK-6).
+//! For each protocol, the largest request that a node accepts is stored completely, even if all of it goes to one shard
+//! (ACK-6).
 
 use prost::Message as _;
 use quorate_proto::v1::write_client::WriteClient;
@@ -11,12 +12,12 @@ use crate::support::{
 
 /// The default of `write.max_request_bytes`.
 const REQUEST_BYTES: usize = 32 << 20;
-/// Lines take turns among this many series, so each series is in every part.
+/// The number of series. The lines of a request cycle through them, so each series is in every part.
 const SERIES: usize = 16;
 
 /// The text protocols. Each has a path, the text before the lines, a line, the separator between two lines, and the
-/// text after them. In a line, `NAME` is the metric, `PAD` a label's value, and `SECONDS` the time. With long values,
-/// there are few samples to wait for.
+/// text after the lines. In a line, `NAME` is the metric, `PAD` a label's value, and `SECONDS` the time. The label
+/// values are long, so that a full request has few samples to wait for.
 const TEXTS: [[&str; 5]; 14] = [
     [
         "/api/v1/import/csv?format=1:label:job,2:label:pad,3:metric:NAME,4:time:unix_s",

@@ -40,7 +40,8 @@ fn start(dir: &Path, nodes: usize) -> Cluster {
     let mut settings = vec![
         ("QUORATE_SOCKETS_STATSD_FLUSH_INTERVAL", "1s"),
         ("QUORATE_SOCKETS_ZABBIX_INTERVAL", "1s"),
-        // A request of collectd is held for this long. On a busy machine, elections are slow.
+        // The node holds a request of collectd for this long. The timeout is generous, because elections are slow on a
+        // busy machine.
         ("QUORATE_WRITE_REQUEST_TIMEOUT", "25s"),
     ];
     settings.extend(keys.iter().map(|key| (key.as_str(), "127.0.0.1:0")));
@@ -70,7 +71,7 @@ fn ports(cluster: &Cluster, node: usize) -> BTreeMap<&'static str, u16> {
     ports
 }
 
-/// The value of a query's one series, once it is at least `min`.
+/// Waits until the value of a query's only series is at least `min`, and returns that value.
 fn value(address: &str, query: &str, min: f64) -> f64 {
     wait_for(&format!("{query} >= {min}"), || {
         let time = (now_ms() / 1_000 + 10).to_string();

@@ -48,7 +48,7 @@ fn groups_outlive_a_node_and_end_when_they_should() {
     let victim = wait_for("a leader", || (0..3).find(leads));
     cluster.kill(victim);
     let [one, other] = [1, 2].map(|step| cluster.http((victim + step) % 3));
-    // The client doesn't resend, so these wait for the elections.
+    // The client doesn't resend, so the nodes have to hold these requests until the elections are over.
     jobs.ask(&json!([["PUT", one, "replaced", {"a": 4}], ["DELETE", other, "deleted", {}]]));
     assert_eq!(post(one, "brief?ttl=1s", "brief 7\n"), 200);
     assert_eq!(post(one, "wrong", "a 1 1000\n"), 400);

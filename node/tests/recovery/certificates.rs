@@ -1,4 +1,4 @@
-//! A wrong clock leaves no node with a certificate that isn't valid after the correction.
+//! After a wrong clock is corrected, every node still has a valid certificate.
 
 use crate::support::nodes::Nodes;
 use crate::support::secured::{certificates, certificates_of};

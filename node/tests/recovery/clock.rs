@@ -1,4 +1,4 @@
-//! Nodes start with another clock than they last had (CLK-3).
+//! Nodes restart with a clock that differs from the clock that they last had (CLK-3).
 
 use crate::backup::{samples, value, write};
 use crate::support::nodes::Nodes;

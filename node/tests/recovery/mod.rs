@@ -1,7 +1,8 @@
 //! No step of a recovery destroys or locks out the best copy that is left (REC-1).
 //!
-//! An operator plays random sequences of what the manual suggests: on a model that calls the product's pure decisions,
-//! and on real processes. `QUORATE_TEST_SEED` plays only that sequence.
+//! A simulated operator plays random sequences of the steps that the manual suggests. The sequences run on a model that
+//! calls the product's pure decision functions, and on real processes. If `QUORATE_TEST_SEED` is set, only the sequence
+//! with that seed is played.
 
 mod certificates;
 mod clock;
@@ -24,11 +25,11 @@ use self::site::Site;
 use self::steps::Sequence;
 use crate::support::say;
 
-/// The number of sequences that run on real processes, unless `QUORATE_TEST_ROUNDS` sets another. Each takes about 20 s
-/// of CPU time. With this many sequences, each event happens at least three times in the model.
+/// The number of sequences that run on real processes, unless `QUORATE_TEST_ROUNDS` overrides it. Each takes about 20 s
+/// of CPU time. With this number of sequences, each event happens at least three times in the model.
 const REAL_SEQUENCES: u64 = 40;
 
-/// Plays the seeds below `count`, on this many threads. Returns how often each thing has happened.
+/// Plays the seeds below `count`, on `threads` threads. Returns how often each event has happened.
 fn play<S: Site>(count: u64, threads: usize, site: fn(&Sequence) -> S) -> Counts {
     let only = std::env::var("QUORATE_TEST_SEED").map(|seed| seed.parse().unwrap());
     let seeds = only.map_or(0..count, |seed| seed..seed + 1);

@@ -1,5 +1,6 @@
-//! A site without processes. The product decides who bootstraps, joins and yields, which certificates open a directory,
-//! and what retention and thinning remove. Raft, the placement and `cluster recover` are modelled.
+//! A site without processes. The product's own code decides which node bootstraps, joins or yields to another cluster,
+//! which certificates open a directory, and what retention and thinning remove. Raft, the placement and `cluster
+//! recover` are modelled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use super::steps::Sequence;
 const START_MS: i64 = 1_800_000_000_000;
 const HOUR_MS: i64 = 3_600_000;
 const YEAR_MS: i64 = 365 * 24 * HOUR_MS;
-/// Longer than a sequence, and shorter than the errors of the clock.
+/// The retention is longer than a sequence lasts, and shorter than the errors of the clock.
 const RETENTION_MS: i64 = YEAR_MS;
 /// The series of each group. The meta group has none.
 const GROUPS: [Series; 3] = [0, Series::MAX / 3, Series::MAX / 3 * 2];
@@ -40,7 +41,7 @@ struct Process {
     disk: Disk,
     keys: Keys,
     nonce: u64,
-    /// Whether the node has followed the member that looks for it.
+    /// The id of the member whose claim on this node the node has accepted, if any.
     accepted: Option<u64>,
 }
 
@@ -336,7 +337,8 @@ impl Model {
     fn bootstrap(&mut self, keys: &Keys) {
         let cluster_id = self.certified.clone();
         let nonce = self.nonce();
-        // The first cluster begins as if the others had joined, and replicas had moved to them.
+        // The first cluster begins with all nodes, as if the non-initial nodes had already joined and replicas had
+        // moved to them.
         let is_member = |node: &u64| *node <= keys.initial_members || self.clusters.is_empty();
         let nodes = Vec::from_iter(self.processes.keys().copied().filter(is_member));
         self.true_ms += 1;
@@ -359,7 +361,8 @@ impl Model {
     fn join(&mut self, node: u64, cluster: usize) -> bool {
         let nonce = self.processes[&node].nonce;
         let at_stake = groups_at_stake(self.clusters[cluster].cluster(), node, nonce);
-        // A replica that the placement has given up may run for a moment, and doesn't count.
+        // A replica that was removed from the placement may keep running for a moment, but doesn't count for the
+        // quorum.
         let has_quorum = |group: &GroupId| {
             let agreed = &self.clusters[cluster];
             let placed = agreed.cluster().groups[group]
@@ -502,7 +505,8 @@ impl Site for Model {
         }
     }
 
-    /// Stops a node. It may have been admitted just before, and never have got its votes.
+    /// Stops a node. At random, the node is admitted just before it stops, so that its new replicas never become
+    /// voters.
     fn stop(&mut self, node: u64) {
         if self.processes.contains_key(&node) && self.nonce().is_multiple_of(2) {
             self.admit();

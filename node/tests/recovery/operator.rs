@@ -1,5 +1,5 @@
 //! Plays a sequence of an operator's steps, and checks that no step destroys or locks out the best remaining copy
-//! (REC-1). In the end it looks for all data with the documented commands.
+//! (REC-1). At the end, the operator looks for all data with the documented commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,12 +23,14 @@ pub(super) const EVENTS: [&str; 9] = [
     "read from a disk",
 ];
 
-/// Enough for each shard to get some, and few enough for all writes of a sequence to fit into [`Series`].
+/// The number of series in one write. It is large enough for each shard to get some, and small enough for all writes of
+/// a sequence to fit into [`Series`].
 const SERIES_PER_WRITE: u32 = 8;
 
 struct Machine {
     volume: Disk,
-    /// The directory below the volume's mount point, once the node has started without its volume.
+    /// The directory that is hidden under the volume's mount point. It exists after the node has started without its
+    /// volume.
     below: Option<Disk>,
     mounted: Disk,
     /// Whether a recovery has removed the node, so that its service is disabled.
@@ -39,14 +41,15 @@ pub(super) struct Operator<'a, S> {
     site: S,
     sequence: &'a Sequence,
     machines: BTreeMap<u64, Machine>,
-    /// The node of each disk; `None` if it is destroyed.
+    /// For each disk, the node that it belongs to, or `None` if the disk is destroyed.
     disks: Vec<Option<u64>>,
     keys: Keys,
     clock_error_years: i64,
-    /// The cluster that the operator has last made on purpose.
+    /// The last cluster that the operator has created on purpose.
     current: ClusterInstance,
     has_lost_disk: bool,
-    /// Whether a second cluster may be mistaken for the earlier one, because it began while the clock was behind.
+    /// Whether a cluster that was bootstrapped by accident may seem older than the real cluster, because it began while
+    /// the clock was behind.
     has_backdated_accident: bool,
     /// The clusters that nodes have bootstrapped by accident, each with the hour until which it must refuse queries in
     /// favour of the real cluster.
@@ -56,7 +59,7 @@ pub(super) struct Operator<'a, S> {
     /// What each cluster has acknowledged or shown.
     stored: BTreeMap<ClusterInstance, Series>,
     backed_up: Series,
-    /// What has been acknowledged, and can't have been lost with a disk.
+    /// The series that have been acknowledged, and that can't have been lost with a disk.
     surviving: Series,
     writes: u32,
     counts: Counts,
@@ -348,7 +351,8 @@ impl<'a, S: Site> Operator<'a, S> {
         }
     }
 
-    /// Checks that no cluster shows less than it had, and that an empty one isn't mistaken for the one with the data.
+    /// Checks that no cluster shows less data than it had, and that an empty cluster isn't mistaken for the cluster
+    /// with the data.
     fn check(&mut self) {
         self.site.settle();
         self.note_accidents();
@@ -395,7 +399,7 @@ impl<'a, S: Site> Operator<'a, S> {
         });
     }
 
-    /// Brings the cluster back whole, on the directories that it used last. Volumes can then come back one at a time.
+    /// Brings the whole cluster back, on the directories that it used last. Volumes can then come back one at a time.
     fn bring_all_back(&mut self) {
         let members = self.members();
         for &node in &members {

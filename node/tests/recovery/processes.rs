@@ -13,9 +13,10 @@ use super::steps::Sequence;
 use crate::support::nodes::{Nodes, Outcome};
 use crate::support::{wait_for, wait_until};
 
-/// A node that isn't ready after this time is assumed to be waiting. The time is enough to rejoin and be filled.
+/// A node that isn't ready after this time is assumed to be waiting for something. The time is long enough for a node
+/// to rejoin and catch up.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Refusals of `quorate cluster recover` that end by themselves.
+/// The messages of temporary refusals by `quorate cluster recover`.
 const NOT_YET: [&str; 3] = ["still answers", "has not opened", "is starting"];
 
 pub(super) struct Processes {
@@ -85,7 +86,7 @@ impl Processes {
         self.is_ready(node)
     }
 
-    /// `quorate cluster recover`, with what its refusals advise.
+    /// Runs `quorate cluster recover`, and follows the advice in its refusals.
     fn try_recover(&mut self, node: u64, lost: &[u64], mut flags: &str) -> bool {
         let mut lost = lost.to_vec();
         wait_for("the end of a recovery", || {
@@ -106,7 +107,7 @@ impl Processes {
                 "{stdout}{stderr}"
             );
             let is_early = lost.len() < listed || NOT_YET.iter().any(|refusal| stderr.contains(refusal));
-            // A node that waits to rejoin never gets further than starting.
+            // A node that waits to rejoin never finishes starting, so don't retry in that case.
             let waits = self
                 .nodes
                 .readiness(node)
@@ -211,7 +212,7 @@ impl Site for Processes {
     }
 
     fn back_up(&mut self, node: u64, takes_over: bool) -> bool {
-        // A backup would wait for groups without a quorum.
+        // Skip the backup if the node isn't ready, because a backup would wait for groups without a quorum.
         if !self.is_ready(node) {
             return false;
         }
@@ -261,7 +262,7 @@ impl Site for Processes {
     fn export_backup(&mut self, backup: &str) -> Series {
         let file = self.path(backup);
         let config = self.config();
-        // The command fails if the backup has no such series.
+        // A failure is ignored, because the command fails if the backup has no such series.
         self.nodes.try_run(&format!(
             "backup export {config} --at={backup} --match=kept --openmetrics={}",
             file.display()
@@ -272,7 +273,7 @@ impl Site for Processes {
     fn export_disk(&mut self, node: u64, disk: Disk) -> Series {
         self.mount(node, disk);
         self.nodes.certificates = None;
-        // The command fails if the directory has never been refused.
+        // A failure is ignored, because the command fails if the directory has never been refused.
         self.nodes
             .try_run(&format!("accept-rollback {}", self.disk(disk).display()));
         self.nodes.start(
@@ -284,8 +285,8 @@ impl Site for Processes {
         let has_recovered = self.try_recover(node, &others, " --yes --no-backup");
         let is_ready = self.becomes_ready(node);
         let mut series = 0;
-        // There is nothing to recover in a directory that was never filled. Nor is there in the directory of a sole
-        // survivor, which becomes ready by itself.
+        // The recovery does nothing in two cases. A directory that was never filled has no data to query. The node of a
+        // sole survivor becomes ready by itself, and can be queried.
         if has_recovered || is_ready {
             series = wait_for("the series of a disk", || self.query(node));
         }

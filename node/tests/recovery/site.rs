@@ -11,7 +11,7 @@ pub(super) type Disk = usize;
 /// The configuration of a node.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Keys {
-    /// The nodes up to this one have `peers`, and the others `join`.
+    /// The nodes with ids up to this number are configured with `peers`, and the other nodes with `join`.
     pub(super) initial_members: u64,
     pub(super) allows_bootstrap: bool,
     /// The backup to restore.

@@ -78,7 +78,8 @@ fn emptied_initial_nodes_never_pass_for_the_cluster_with_the_data() {
     let mut nodes = Nodes::bootstrap(3);
     write(&nodes, 1, "api", 10);
     nodes.join(4);
-    // If all three came back before node 4 has missed them, they would bootstrap, and yield as they do below.
+    // Node 3 stays down at first. If all three nodes came back before node 4 noticed their absence, they would
+    // bootstrap a new cluster and then yield to the old cluster, as they do below.
     nodes.kill(3);
     swap_disks(&mut nodes, &[1, 2]);
     await_reason(&nodes, 1, "node 4 at");
@@ -111,7 +112,7 @@ fn emptied_initial_nodes_never_pass_for_the_cluster_with_the_data() {
     await_reason(&nodes, 1, "YIELDED on each of its nodes");
     nodes.start_again(4);
 
-    // One at a time, so that the second cluster has the majority at first.
+    // The nodes come back one at a time, so that the second cluster has the majority at first.
     for id in 1..=3 {
         swap_disks(&mut nodes, &[id]);
         wait_for("the start of a node", || nodes.readiness(id));

@@ -1,4 +1,4 @@
-//! What an operator and bad luck do to a cluster, by seed.
+//! Generates from a seed the steps of an operator, and the accidents that happen to a cluster.
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -13,16 +13,16 @@ pub(super) enum Step {
     StartAll,
     /// Restarts these nodes without their volumes.
     StartEmpty(Vec<u64>),
-    /// After a power cut, the initial members start without their volumes, and the other nodes later.
+    /// After a power cut, the initial members start without their volumes, and the other nodes start later.
     PowerCut,
     /// Restarts these nodes with their volumes.
     BringBack(Vec<u64>),
     /// The node's volume is gone for good.
     LoseDisk(u64),
-    /// Gives up all nodes but these.
+    /// Recovers the cluster from these nodes, and gives up all other nodes.
     Recover(Vec<u64>),
-    /// Restores a backup into empty directories. `age` is the number of later backups. The node `forgotten` lacks the
-    /// flag at first.
+    /// Restores a backup into empty directories. `age` is the number of backups that are newer than the restored
+    /// backup. The node `forgotten` is at first started without the flag for the restore.
     Restore {
         age: usize,
         forgotten: Option<u64>,

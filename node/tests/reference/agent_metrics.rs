@@ -9,7 +9,7 @@ use quorate_test_support::process::KillOnDrop;
 use super::exposition::Metric;
 use crate::support::{Cluster, data, quorate, wait_for};
 
-/// The listed metrics. A name that ends in `*` stands for all that begin like it.
+/// Returns the listed metrics. A name that ends in `*` stands for all metrics with that prefix.
 pub(super) fn listed() -> BTreeMap<String, Metric> {
     let lines = include_str!("agent_metrics.txt")
         .lines()

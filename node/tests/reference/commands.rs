@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 use super::generated::{NOTICE, check, prose, row, table_head};
 
-/// A flag that this many commands have in the same form is described once.
+/// A flag that at least this number of commands have in the same form is described only once.
 const SHARED_FROM: usize = 10;
 
 const INTRODUCTION: &str = "\
@@ -22,7 +22,7 @@ fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
         .filter(|below| !below.is_hide_set() && below.get_name() != "help")
 }
 
-/// Every command below this one, each before its subcommands.
+/// Returns all subcommands of a command, recursively. Each command comes before its own subcommands.
 fn descendants(command: &Command) -> Vec<&Command> {
     subcommands(command)
         .flat_map(|below| [below].into_iter().chain(descendants(below)))

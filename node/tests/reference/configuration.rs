@@ -24,7 +24,7 @@ Durations are written as in Prometheus: `300ms`, `10s`, `1h30m`, `15d`. Sizes ha
 `500MB`, or are a number of bytes.
 ";
 
-/// A short name for common types. For the others, the description that errors give is used.
+/// Returns a short name for a common type. For any other type, returns the description that errors give.
 fn type_name(accepts: &str) -> &str {
     let short = [
         ("a whole number", "integer"),

@@ -204,7 +204,7 @@ fn find(store: &Store, knows_pods: bool) -> BTreeMap<Metric, Vec<(&Name, Labels)
         if let Some((node, intent, is_planned)) = node {
             // A cordon alone doesn't make an outage planned, because an application pod that is still on the Node goes
             // down with the Node. A spot instance is removed without a drain. Such a removal counts as planned, unless
-            // a pod on the Node won't be replaced until the Node is back or gone.
+            // the Node has a pod whose replacement has to wait for that Node.
             let is_replaced = *intent == Intent::Remove && pod.condition == Condition::Replaceable;
             *is_planned &= is_replaced || pod.condition == Condition::StaysInDrain;
             add(Metric::PodOnNodeNotReady, name, of_pod_on(name, node));

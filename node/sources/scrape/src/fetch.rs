@@ -57,7 +57,7 @@ pub(crate) async fn fetch(
             .and_then(|value| value.to_str().ok())
             .unwrap_or_default()
     };
-    // A quoted parameter may hold any bytes.
+    // The conversion is lossy, because a quoted parameter may hold any bytes.
     let content_type = response.headers.get(CONTENT_TYPE);
     let content_type = content_type
         .map(|value| String::from_utf8_lossy(value.as_bytes()))

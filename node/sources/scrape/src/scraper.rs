@@ -17,8 +17,8 @@ use crate::pool::{LoopStarter, Plan, Pool};
 use crate::scrape_loop::Shared;
 use crate::target::Target;
 
-/// The maximum number of targets with equal labels whose cycles are compared. If there are more, some of them are
-/// likely to share cycles.
+/// The maximum number of targets with equal labels whose cycles are compared. Any further target is assumed to share
+/// cycles with one of them, which is likely.
 const MAX_COMPARED: usize = 100;
 
 /// The pools of a tenant, by job name.

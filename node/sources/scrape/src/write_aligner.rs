@@ -15,8 +15,8 @@ use tokio_util::sync::CancellationToken;
 const PERIODS_MS: [i64; 2] = [1_000, 500];
 /// A period is used only if the scrape interval is at least this many periods long.
 const PERIODS_PER_INTERVAL: i64 = 7;
-/// The wait ends this long before a multiple of the period. By default, the write path then releases the decoded
-/// requests 52 ms before the multiple, which leaves time to commit them.
+/// The wait ends this long before a multiple of the period. With the default settings, the write path then releases the
+/// decoded requests 52 ms before that multiple, which leaves time to commit them.
 const LEAD_MS: i64 = 80;
 /// The maximum number of bytes that may wait. A larger round of replication would save little per byte, and decoding
 /// all of its requests at once would delay other work.

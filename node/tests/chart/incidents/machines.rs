@@ -1,4 +1,5 @@
-//! Stands in for the kubelets of many Nodes. No container runs: a pod is a status, and an address that shows metrics.
+//! Stands in for the kubelets of many Nodes. No container runs: a pod consists only of a status, and an address that
+//! serves metrics.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,13 +14,13 @@ use crate::chart::control_plane::Api;
 use crate::chart::programs::run;
 use crate::chart::sandbox::{list, text};
 
-/// Node N has the address 198.18.N.1, and its pods have the following ones.
+/// Node N has the address 198.18.N.1, and its pods have the addresses after that.
 const NETWORK: &str = "198.18";
 /// The ports of kubelets, of CoreDNS and of the test's applications.
 const PORTS: [u16; 3] = [10250, 9153, 8080];
 /// The time between two rounds over all pods.
 const ROUND: Duration = Duration::from_secs(1);
-/// A tenth of the time after which Kubernetes misses the heartbeats of a Node.
+/// A tenth of the time after which Kubernetes considers a Node without heartbeats to be down.
 const GRACE: Duration = Duration::from_secs(5);
 
 /// What a Node does.
@@ -91,8 +92,8 @@ impl Machines {
         self.all.lock().entry(node).or_default().state = Some(state);
     }
 
-    /// Turns a Node off. The kubelets send no heartbeats, because a busy machine would delay them, so this writes the
-    /// condition that the node controller would.
+    /// Turns a Node off, by writing the condition that the node controller would write. The fake kubelets send no
+    /// heartbeats at all, because a busy machine would delay them.
     pub(super) fn turn_off(&self, node: u8) {
         self.set(node, State::Off);
         let machines = self.clone();

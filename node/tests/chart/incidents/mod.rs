@@ -1,5 +1,5 @@
-//! Incidents and routine events on 50 Nodes, with Kubernetes's own API server, scheduler and controllers, against the chart's
-//! default rules. Each incident gives one notification, and nothing else gives any.
+//! Incidents and routine events on 50 Nodes, with Kubernetes's own API server, scheduler and controllers, against the
+//! chart's default rules. Each incident causes one notification, and routine events cause none.
 
 mod machines;
 mod release;
@@ -22,7 +22,7 @@ const CONTROLLERS: &str = "serviceaccount,garbagecollector,deployment,replicaset
 const NODES: u8 = 50;
 const DEAD: u8 = 1;
 const DRAINED: u8 = 2;
-/// The two Nodes that an autoscaler turns off. It deletes only the second in time.
+/// The two Nodes that an autoscaler turns off. The autoscaler deletes only the second Node in time.
 const REMOVED: [u8; 2] = [3, 4];
 const WITH_FULL_CLAIM: u8 = 5;
 const RESTARTED: std::ops::Range<u8> = 10..30;
@@ -56,7 +56,8 @@ fn child_plays_the_incidents() {
     run("kubectl --namespace shop rollout restart deployment/web");
     run("kubectl --namespace shop rollout status deployment/web --timeout 2m");
 
-    // This pod's alert waits longer than any other that the events above could raise, so its notification ends the test.
+    // This pod's alert is pending for longer than any alert that the events above could raise, so its notification ends
+    // the test.
     create(&pod(
         "shop",
         "too-large",
@@ -93,7 +94,7 @@ struct Site {
 }
 
 impl Site {
-    /// Returns when all is healthy, and has been scraped.
+    /// Starts the site, and returns when everything is healthy and has been scraped.
     fn start() -> Site {
         let api = Api::start(CONTROLLERS);
         spawn("kube-scheduler --kubeconfig kubeconfig --secure-port 0 --leader-elect=false");

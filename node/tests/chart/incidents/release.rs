@@ -16,7 +16,7 @@ use crate::support::commands::output;
 
 /// The rules run this many times as fast as they do in a real cluster.
 const SPEED: u64 = 10;
-/// The rule files that are left out, because they would judge the test's machine or fire at all times.
+/// The rule files that are left out, because their alerts would depend on the test's machine or fire at all times.
 const LEFT_OUT: [&str; 2] = ["quorate.yml", "watchdog.yml"];
 /// An application's monitor, for the pods with a port of this name.
 const APPLICATIONS: &str = "
@@ -126,7 +126,7 @@ fn faster(rules: &str) -> String {
     text
 }
 
-/// Shortens the duration with which a text begins, if it does.
+/// If a text begins with a duration, shortens that duration.
 fn with_shorter_start(text: &str) -> String {
     let rest = text.trim_start_matches(|character: char| character.is_ascii_digit());
     let unit_ms = match rest.chars().next() {

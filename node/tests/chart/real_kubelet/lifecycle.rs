@@ -1,4 +1,4 @@
-//! The changes of the manual, under load.
+//! The operations that the manual describes, carried out under load.
 
 use std::process::Command;
 

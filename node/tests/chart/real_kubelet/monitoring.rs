@@ -1,4 +1,4 @@
-//! What an installation with the default values sees of its cluster.
+//! Tests what an installation with the default values observes of its Kubernetes cluster.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use crate::chart::sandbox::list;
 use crate::support::say;
 
 const POLL: Duration = Duration::from_secs(2);
-/// How soon after a crash all of it must be seen.
+/// The time after a crash within which all of its symptoms must be observed.
 const WITHIN: Duration = Duration::from_secs(300);
 /// A script that fails at each start once `/state/broken` exists.
 const WORKER: &str =
@@ -141,7 +141,7 @@ fn child_sees_a_crashing_pod() {
     say(exec("alerts list"));
 }
 
-/// The figures are those that the cluster has stored of the agent's containers.
+/// The measurements come from the metrics that the cluster has stored about the agent's containers.
 #[test]
 #[ignore = "another test starts it"]
 fn child_measures_the_agent() {

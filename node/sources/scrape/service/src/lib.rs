@@ -138,7 +138,8 @@ impl Scraping {
 
     /// Applies the newest configurations that this node knows, and returns them.
     fn reload(&self) -> Arc<ScrapeTexts> {
-        // Another thread may hold the lock while it parses a long file.
+        // Another thread may hold the lock while it parses a long file, so any wait for the lock happens off the async
+        // worker.
         let mut applied = self
             .applied
             .try_lock()

@@ -162,7 +162,7 @@ impl ScrapeLoop {
         let written = async {
             if let Some((time, _)) = &round {
                 aligner.wait(*time).await;
-                // A reload starts the new target before it removes the old one.
+                // Check again after the wait, because a reload starts the new target before it removes the old target.
                 if self.shares_labels() {
                     return Written::Nothing;
                 }

@@ -261,7 +261,7 @@ async fn a_shutdown_stores_the_scrape_that_waits_and_lets_no_other_wait() {
 #[tokio::test(start_paused = true)]
 async fn a_target_that_is_replaced_while_it_waits_claims_its_cycle_at_once() {
     let world = settled().await;
-    // The claims of one node are equal here, so the new target has to come second.
+    // In this test, all claims of one node are equal. So slow the reads down, to make the new target write second.
     world.0.lock().read_takes = Duration::from_millis(50);
     world.configure(&format!("{}, scrape_timeout: 5s", waiting_job()));
     sleep(Duration::from_millis(20)).await;
