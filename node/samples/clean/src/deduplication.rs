@@ -143,7 +143,7 @@ impl Deduplication {
     }
 }
 
-/// This node's state for the elections of one tenant.
+/// The state that this node keeps for the elections of one tenant.
 #[derive(Default)]
 pub(crate) struct Elections {
     /// A lock for each pair whose election is being changed, so that only one of many requests proposes a renewal.
