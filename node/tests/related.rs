@@ -1,4 +1,4 @@
-//! The lines and spans that belong to a series, with all three sent by OTLP.
+//! Tests finding the lines and spans that belong to a series, when the series, lines and spans were all sent by OTLP.
 
 use serde_json::{Value, json};
 

@@ -97,7 +97,7 @@ const SYMBOLS: [&str; 12] = [
     "nobody_total",
 ];
 const SUMMARY: i32 = 5;
-/// Series that hold start timestamps.
+/// Selects the hidden series that hold start timestamps.
 const COMPANIONS: &str = "{__start_timestamp__=\"ms\"}";
 
 /// Returns a request in which one series has a sample and an exemplar, and another a native histogram. The labels are
@@ -175,7 +175,7 @@ fn all_of_a_request_is_read_from_every_node() {
     // Start timestamps are not stored unless they are enabled.
     let companions = data(cluster.http(0), "/api/v1/series", &[("match[]", COMPANIONS)]);
     assert_eq!(companions, json!([]));
-    // The same labels over remote write 1.0 name the same series.
+    // A write of the same labels by remote write 1.0 goes to the same series.
     let by_1 = float_series(
         &[("job", "api"), ("__name__", "took_seconds_count")],
         [(at_ms, 8.0)],
@@ -261,7 +261,8 @@ fn a_counter_with_starts_is_counted_from_its_start() {
             timeseries: vec![series],
         }
     };
-    // The first request to a node brings labels, the second one ids.
+    // The requests alternate between two nodes. A node sends the series' labels to the shard with the first request,
+    // and only its id with later ones.
     for step in 1..=8 {
         let request = counted(began_ms + step * 5_000, step as f64 * 10.0);
         let sent = send(cluster.http(step as usize % 2), &request);

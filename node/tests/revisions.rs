@@ -1,4 +1,4 @@
-//! Changes at a revision on real nodes, over HTTP and gRPC.
+//! Tests changes that are conditional on a revision (compare-and-set), on real nodes over HTTP and gRPC.
 
 use quorate_client::{Client, ErrorCode, RuleChange};
 use serde_json::json;
@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::support::nodes::Nodes;
 use crate::support::{agent, wait_for};
 
-/// The status, the `ETag` and the body of a response.
+/// Sends a request, and returns the status, the `ETag` and the body of the response.
 pub(crate) fn send(
     nodes: &Nodes,
     node: u64,

@@ -1,4 +1,5 @@
-//! Rules on a real cluster in which no node holds every shard, so that their parts are fetched in batches.
+//! Tests rules on a real cluster in which no node holds every shard, so that their pushed-down parts are fetched in
+//! batches.
 
 use serde_json::{Value, json};
 
@@ -19,7 +20,8 @@ const QUERIES: [&str; 11] = [
     "topk(2, work)",
     "absent(missing{job='web'})",
     "max_over_time(sum(work)[10m:1m] @ END)",
-    // These rules ask separately: the first looks back too far, and the second has too many series in one shard.
+    // These two rules are fetched outside of a batch: the first looks back too far, and the second has too many series
+    // in one shard.
     "count_over_time(work[3h])",
     "count(large)",
 ];

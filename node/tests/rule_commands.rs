@@ -37,7 +37,7 @@ impl Desk {
             .unwrap()
     }
 
-    /// What a command that succeeds prints, to stdout and to stderr.
+    /// Runs a command that must succeed, and returns its stdout and its stderr.
     fn ok(&self, line: &str) -> (String, String) {
         let output = self.run(line);
         let [out, notes] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
@@ -45,7 +45,7 @@ impl Desk {
         (out, notes)
     }
 
-    /// All that a command that fails prints.
+    /// Runs a command that must fail, and returns everything that it printed.
     fn fails(&self, line: &str) -> String {
         let output = self.run(line);
         assert!(!output.status.success(), "{line}");
@@ -56,7 +56,7 @@ impl Desk {
         serde_json::from_str(&self.ok(line).0).unwrap()
     }
 
-    /// `NAMESPACE:GROUP` of all groups in force.
+    /// Returns `NAMESPACE:GROUP` for each rule group that the cluster has.
     fn groups(&self) -> String {
         let groups = self.json("rules list --json");
         let groups = groups.as_array().unwrap().iter();
@@ -68,7 +68,8 @@ impl Desk {
         groups.map(name).collect::<Vec<_>>().join(" ")
     }
 
-    /// Stores `load` with a value for each minute from three hours ago on. Returns the first time, Unix seconds.
+    /// Stores the series `load` with one value per minute, starting three hours ago. Returns the first timestamp, in
+    /// Unix seconds.
     fn store_load(&self, values: &[u32]) -> i64 {
         let start = (now_ms() / 60_000 - 180) * 60;
         let lines = (0..)
@@ -95,7 +96,7 @@ fn a_folder_is_applied_as_a_whole_or_not_at_all() {
         rules("k", "up")
     );
     desk.put("git/k.yaml", &manifest);
-    // A development cluster begins with rules of its own.
+    // A development cluster begins with rules of its own, so prune them first.
     desk.ok("rules apply old.yml --prune");
 
     assert_contains!(
@@ -204,7 +205,7 @@ fn the_past_is_backfilled_and_replayed() {
     assert_eq!(episodes.collect::<Vec<_>>(), expected);
     assert_eq!(desk.ok("alerts history --json").0, "");
 
-    // One series has a recent sample, and the other rule fails while the load is high.
+    // Backfill two rules: the series of `live` already has a recent sample, and `clash` fails while the load is high.
     desk.put(
         "live.om",
         &format!("live{{host=\"a\"}} 1 {}\n# EOF\n", now_ms() / 1_000),

@@ -35,7 +35,8 @@ fn request(trace: u64, start_ms: i64, payload: &str) -> [Value; 2] {
     ]
 }
 
-/// An OTLP request with these traces, each of three spans with `noise_bytes` that can't be compressed.
+/// Returns an OTLP request with these traces. Each trace has three spans, and `noise_bytes` sets the size of their
+/// incompressible payload.
 pub(crate) fn body(traces: std::ops::Range<u64>, noise_bytes: usize) -> String {
     let noise = || String::from_iter((0..noise_bytes).map(|_| rand::random_range('#'..='Z')));
     let resources = traces.flat_map(|trace| request(trace, now_ms(), &noise()));
@@ -189,7 +190,7 @@ fn spans_are_stored_once_found_on_every_node_counted_and_deleted() {
     }
 }
 
-/// Whether a file below a directory has a text. Files may come and go meanwhile.
+/// Whether any file below `dir` contains `text`. Files may be created and removed during the search.
 fn is_on_disk(dir: &Path, text: &str) -> bool {
     let has_it = |entry: std::fs::DirEntry| match std::fs::read(entry.path()) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).contains(text),
@@ -249,7 +250,7 @@ fn replica_dir(nodes: &Nodes, node: u64) -> PathBuf {
     replicas.next().unwrap().unwrap().path()
 }
 
-/// Flips a bit among the spans of the largest file, where opening the replica doesn't look.
+/// Flips a bit in the span data of the largest file, at a position that isn't read when the replica is opened.
 fn rot(dir: &Path) {
     let files = dir.read_dir().unwrap().map(|file| file.unwrap().path());
     let path = files.max_by_key(|path| path.metadata().unwrap().len()).unwrap();
@@ -267,7 +268,8 @@ pub(crate) fn destroy_manifest(nodes: &Nodes, node: u64) -> PathBuf {
     dir
 }
 
-/// Waits until the status and the searches of each of these nodes name the remedy for a span group without a quorum.
+/// Waits until the cluster status, and a search on each of these nodes, recommend `quorate cluster recover` for a span
+/// group that has lost its quorum.
 pub(crate) fn await_advice(nodes: &Nodes, ids: &[u64]) {
     const REMEDY: &str = "`quorate cluster recover`";
     wait_for("the advice in the status", || {
@@ -328,7 +330,7 @@ fn damaged_span_replicas_are_reported_and_repaired_and_their_nodes_are_ready() {
     );
     assert_repaired(&nodes, &dirs[0]);
 
-    // A replica that can't be opened needs no command.
+    // A replica that can't be opened is repaired automatically, without a command.
     nodes.stop(2);
     std::fs::remove_file(dirs[1].join("MANIFEST")).unwrap();
     nodes.restart(2);
@@ -344,7 +346,7 @@ fn damaged_span_replicas_are_reported_and_repaired_and_their_nodes_are_ready() {
         (group["verdict"] == "equal" && spans.eq(&[60; 3])).then_some(())
     });
 
-    // Nodes serve metrics even if no replica is left to repair from.
+    // Nodes keep serving metrics even if all replicas of the span group are damaged, so that none can be repaired.
     (1..=3).for_each(|node| nodes.stop(node));
     for node in 1..=3 {
         destroy_manifest(&nodes, node);
@@ -424,7 +426,7 @@ fn a_node_stores_its_own_requests_in_the_trace_of_their_caller() {
 #[ignore = "long: make test-long"]
 fn span_groups_move_by_snapshots_and_are_erased() {
     let mut nodes = with_flags(&["--flush-interval=1s"]).bootstrapped(1, 1);
-    // More entries than a flush leaves in the logs.
+    // Write more entries than a flush leaves in the Raft logs, so that the logs get purged.
     for trace in 1..=1_900 {
         send(&nodes, 1, &body(trace..trace + 1, 100));
     }
@@ -440,8 +442,8 @@ fn span_groups_move_by_snapshots_and_are_erased() {
         assert_eq!(search(&nodes, node, "{}"), Vec::from_iter(1..=1_901));
     }
 
-    // Only the purged Raft logs show that the spans are lost. That holds both before and after a start has created
-    // empty stores.
+    // Once the span stores are removed, the only evidence of the loss is that the Raft logs have been purged.
+    // Verification must detect the loss both before and after a restart creates empty stores.
     nodes.stop(2);
     assert!(verify(&nodes, 2).0);
     std::fs::remove_dir_all(nodes.data_dir(2).join("db/records")).unwrap();

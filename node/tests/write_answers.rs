@@ -32,7 +32,7 @@ struct Sent {
     body: Vec<u8>,
     /// The value of `content-length`. `None` means the length of the body.
     declared: Option<String>,
-    /// The sender's half of the connection is closed after the body.
+    /// Whether the sender closes its half of the connection after the body.
     breaks_off: bool,
 }
 
@@ -52,7 +52,7 @@ impl Sent {
         self
     }
 
-    /// Status and text of the answer, up to the end of the connection.
+    /// Sends the request, reads until the connection is closed, and returns the status and the body of the response.
     fn to(&self, address: &str) -> (u16, String) {
         let length = self
             .declared
@@ -164,7 +164,7 @@ fn only_what_can_never_be_stored_is_4xx() {
     wait_for("the memory for writes to be used up", || {
         let head =
             format!("POST /api/v1/write HTTP/1.1\r\nhost: x\r\n{PROTOBUF}content-length: 1048576\r\n\r\n");
-        // Open as many requests as fit, before the first one gives up.
+        // Open several requests at once, so that they fill the memory before the first one times out.
         for _ in 0..4 {
             let mut other = TcpStream::connect(http).unwrap();
             other.write_all(head.as_bytes()).unwrap();

@@ -48,9 +48,9 @@ macro_rules! error_codes {
 }
 
 // Senders of remote write drop a batch on every 4xx. That includes 429, unless they are configured otherwise
-// (Prometheus: `retry_on_http_429`, off by default). So anything that may succeed on a retry is a 503, even if the
-// client was slow or sent too much. It is not a 500, because clients differ in how they treat those. On gRPC it is
-// `Unavailable`, which is the code that retry policies name. A passed deadline has a gRPC code of its own.
+// (Prometheus: `retry_on_http_429`, off by default). So any error that a retry may resolve is a 503, even if the client
+// was slow or sent too much. A 500 is avoided, because clients differ in how they treat it. On gRPC such an error is
+// `Unavailable`, which is the code that retry policies name. Only an expired deadline has a different gRPC code.
 error_codes! {
     /// The request can't be understood: body, parameter or expression.
     BadData, "bad_data", InvalidArgument, 400, "bad_data", false;
@@ -64,15 +64,15 @@ error_codes! {
     RequestTimeout, "request_timeout", Unavailable, 503, "timeout", true;
     /// A tenant's configured rate is used up for the moment.
     RateLimited, "rate_limited", Unavailable, 503, "unavailable", true;
-    /// Nothing of this name exists.
+    /// No object with the requested name exists.
     NotFound, "not_found", NotFound, 404, "not_found", false;
-    /// What is stored is not what the request expects, because somebody else has changed it.
+    /// The stored object isn't the version that the request expects, because somebody else has changed it.
     Conflict, "conflict", Aborted, 409, "conflict", false;
     /// The interface is turned off in the configuration.
     Disabled, "disabled", FailedPrecondition, 503, "unavailable", false;
     /// The expression is valid, but can't be evaluated.
     Execution, "execution", FailedPrecondition, 422, "execution", false;
-    /// A query used up a limit of its own: samples, memory, steps.
+    /// A query has exceeded one of its limits: samples, memory or steps.
     QueryLimit, "query_limit", FailedPrecondition, 422, "execution", false;
     /// The deadline passed.
     Timeout, "timeout", DeadlineExceeded, 503, "timeout", true;
@@ -84,7 +84,7 @@ error_codes! {
     NotLeader, "not_leader", Unavailable, 503, "unavailable", true;
     /// The leader can't reach a majority.
     NoQuorum, "no_quorum", Unavailable, 503, "unavailable", true;
-    /// No replica is fresh enough for the bound.
+    /// No replica is fresh enough for the read's staleness bound.
     TooStale, "too_stale", Unavailable, 503, "unavailable", true;
     /// A bound on bytes in flight, queues or memory is reached.
     Overloaded, "overloaded", Unavailable, 503, "unavailable", true;
@@ -138,8 +138,8 @@ mod tests {
     enum Left {
         /// Samples that can still be stored: the sender has to keep and resend them.
         Storable,
-        /// Nothing that this request could ever store: the sender has to drop it, or it would block its
-        /// queue for ever.
+        /// The request has nothing that could ever be stored. The sender has to drop it, or the request would block the
+        /// sender's queue forever.
         Nothing,
         /// No write ends with this code.
         NoWrite,

@@ -32,9 +32,10 @@ pub const METHODS: &[&str] = include!(concat!(env!("OUT_DIR"), "/methods.rs"));
 
 /// Metadata key and HTTP header of the tenant.
 pub const TENANT_HEADER: &str = "x-scope-orgid";
-/// Metadata key of a write or a stream of writes. With `true`, the out-of-order window doesn't apply to its samples.
+/// Metadata key of a write or a stream of writes. If its value is `true`, the out-of-order window doesn't apply to the
+/// samples.
 pub const BACKFILL_HEADER: &str = "quorate-backfill";
-/// Metadata key of a deletion or a change of limits. With `true`, the cluster makes no backup before it.
+/// Metadata key of a deletion or a change of limits. If its value is `true`, the cluster doesn't make a backup first.
 pub const NO_BACKUP_HEADER: &str = "quorate-no-backup";
 /// The beginning of `RuleStatus::last_error` while the rule's group is suspended.
 pub const RULE_SUSPENDED: &str = "suspended: ";
@@ -58,6 +59,7 @@ pub const ERROR_CODE_HEADER: &str = "quorate-error";
 /// Metadata key with the milliseconds to wait before a retry on a failed call.
 pub const RETRY_AFTER_MS_HEADER: &str = "quorate-retry-after-ms";
 
-/// What a source (Kafka or a discovery provider) adds to a node's count of failing sources if the node has read nothing
-/// from it. A stale provider adds only 1, because old targets are better than none.
+/// The weight of a source (Kafka or a discovery provider) in a node's count of failing sources, if the node has never
+/// read anything from that source. A provider whose targets are merely stale has the weight 1, because old targets are
+/// better than none.
 pub const UNREAD_SOURCE_WEIGHT: u32 = 1_000;

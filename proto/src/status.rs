@@ -1,4 +1,4 @@
-//! gRPC statuses from the table of error codes, and back.
+//! Converts between error codes and gRPC statuses.
 
 use tonic::Status;
 use tonic::metadata::AsciiMetadataValue;
@@ -36,7 +36,7 @@ pub fn code_of(status: &Status) -> ErrorCode {
     named
         .and_then(ErrorCode::from_name)
         .unwrap_or(match status.code() {
-            // `Cancelled` is what tonic's server says when the request's `grpc-timeout` is over.
+            // tonic's server responds with `Cancelled` when the request's `grpc-timeout` has expired.
             tonic::Code::DeadlineExceeded | tonic::Code::Cancelled => ErrorCode::Timeout,
             _ => ErrorCode::NoLeader,
         })

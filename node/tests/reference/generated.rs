@@ -1,4 +1,4 @@
-//! Compares a generated file with the one in the repository, or replaces that.
+//! Compares generated text with the file in the repository, or overwrites the file with the text.
 
 use std::path::PathBuf;
 
@@ -23,7 +23,7 @@ pub(super) fn check(path: &str, text: &str) {
     );
 }
 
-/// Help text as Markdown: outside of code spans, characters that would be markup are escaped.
+/// Converts help text to Markdown, by escaping the markup characters outside of code spans.
 pub(super) fn prose(text: &str) -> String {
     let escape = |(at, part): (usize, &str)| {
         if at % 2 == 1 {

@@ -146,7 +146,8 @@ fn add_names_in_code(folder: &Path, names: &mut BTreeSet<String>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let stem = path.file_stem().unwrap().to_string_lossy();
-        // `targets.rs` lists logging targets. Those are crate names, which look like metric names.
+        // Skip tests, and also `targets.rs`: it lists logging targets, which are crate names and look like metric
+        // names.
         if stem.ends_with("tests") || path.ends_with("server/targets.rs") {
             continue;
         }
@@ -210,7 +211,7 @@ fn node_with_all_features(dir: &Path) -> Node {
         ],
     ));
 
-    // A sample, a value that is no number, and a series with too many labels.
+    // Write a valid sample, a value that isn't a number, and a series with too many labels.
     let lines = format!(
         "a value=1,text=\"b\" {0}\na,b=1,c=1,d=1 value=1 {0}",
         now_ms() * 1_000_000
@@ -230,7 +231,8 @@ fn node_with_all_features(dir: &Path) -> Node {
     node
 }
 
-/// The metrics of a node with an identity provider, which has refused a request for lack of a credential.
+/// Returns the metrics of a node that has an identity provider, after the node has refused a request without a
+/// credential.
 fn metrics_after_a_refusal(dir: &Path) -> String {
     let provider = MockServer::start(|_| Response::ok());
     std::fs::create_dir(dir).unwrap();
@@ -272,7 +274,7 @@ fn node_metrics() -> BTreeMap<String, Metric> {
         add_names_in_code(&repository().join(folder), &mut missing);
     }
     assert!(missing.len() > 100, "the search found only {missing:?}");
-    // This is the name of a cookie.
+    // This string looks like the name of a metric, but is the name of a cookie.
     missing.remove("quorate_session");
     let of_agent = agent_metrics::listed();
     missing.retain(|name| !of_agent.contains_key(name));

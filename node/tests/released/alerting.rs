@@ -1,4 +1,4 @@
-//! Rules, alerts, a silence and a notification that waits, as a release has stored them.
+//! Rules, alerts, a silence and a pending notification, as a release has stored them.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,8 +13,8 @@ use crate::support::{Cluster, agent, get_with, wait_for, wait_until};
 const ARCHIVE: &str = "alerting.tar.gz";
 const ANSWERS: &str = "alerting.json";
 const TENANT: &str = "on-call";
-/// The receiver's configuration. The file that it names is missing while the release runs, so its notification stays
-/// open.
+/// The receiver's configuration. The file `hook-url` is missing while the release runs, so the notification stays
+/// pending.
 const CONFIG: &str = "
 route: {receiver: hook, group_wait: 0s}
 receivers: [{name: hook, webhook_configs: [{url_file: hook-url}]}]
@@ -96,7 +96,7 @@ pub(crate) fn record(program: Command, release: &Path) {
     archive::pack(dir.path(), &release.join(ARCHIVE));
 }
 
-/// Whether the release's folder has these files. The first release had no alerts.
+/// Whether the release's folder has the alerting fixtures. The first release had no alerts.
 pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(ARCHIVE).exists()
 }

@@ -1,4 +1,4 @@
-//! Questions to a cluster with their answers, as JSON.
+//! Requests to a cluster and the cluster's responses, stored as JSON.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -77,7 +77,8 @@ impl Answers {
         questions
     }
 
-    /// What a node answers now. The tenants are those of the questions.
+    /// Returns a node's current answers to `questions`. Samples and limits are read for the tenants that the questions
+    /// name.
     pub(crate) async fn of(cluster: &Cluster, node: usize, questions: &[Asked]) -> Answers {
         let mut answers = Answers {
             http: questions.to_vec(),
@@ -148,7 +149,7 @@ fn data(address: &str, asked: &Asked) -> Value {
     in_order(answer["data"].take())
 }
 
-/// Sorts the series by their texts, because the answer to an instant query has no defined order.
+/// Sorts the series by their JSON text, because the answer to an instant query has no defined order.
 fn in_order(mut data: Value) -> Value {
     let series = match &mut data {
         Value::Object(answer) => answer.get_mut("result").and_then(Value::as_array_mut),

@@ -1,4 +1,5 @@
-//! Directories of a cluster as a file in the repository, with nothing in it of the machine that made them.
+//! Packs a cluster's directories into a file for the repository. The file holds no details of the machine that created
+//! the directories.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

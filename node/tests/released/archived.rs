@@ -32,7 +32,7 @@ receivers:
 - {name: db, on_call: {fallback: team, layers: [{people: [ann], start: 2020-01-01 00:00, shift: 1w}]}}
 ";
 
-/// What a node answers about the time up to `end_s`.
+/// Returns a node's responses to queries about the time up to `end_s`.
 fn answers(address: &str, end_s: i64) -> Value {
     let end = end_s.to_string();
     let start = (end_s - 6 * HOUR_S).to_string();
@@ -113,7 +113,8 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     archive::pack(store.directory(), &release.join(BUCKET));
 }
 
-/// Whether the release's folder has these files. The releases before format level 7 had none of these features.
+/// Whether the release's folder has this module's fixtures. The releases before format level 7 had none of the features
+/// that they cover.
 pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(NODE).exists()
 }

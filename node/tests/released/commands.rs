@@ -1,4 +1,4 @@
-//! What the command line takes, as its help lists it, and the keys of the configuration.
+//! Lists the commands and flags that the program's help shows, and the keys of the configuration.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -36,7 +36,8 @@ pub(crate) fn commands(program: &dyn Fn() -> Command, promised: &str) -> BTreeSe
     found
 }
 
-/// Repeats the lines about each flag for its hidden aliases, which today's parser knows and help doesn't list.
+/// Returns `lines`, plus a copy of each line about a flag for each hidden alias of that flag. The aliases come from the
+/// current parser, because the help doesn't list them.
 pub(crate) fn with_old_spellings(lines: &BTreeSet<String>) -> BTreeSet<String> {
     let program = quorate_node::command_line::command();
     let respell = |line: &String| {
@@ -64,12 +65,13 @@ pub(crate) fn with_old_spellings(lines: &BTreeSet<String>) -> BTreeSet<String> {
 #[derive(Default)]
 struct Help {
     heading: String,
-    /// The flag that the lines are about, by all of its names.
+    /// All names of the flag that the current lines of the help describe.
     flags: Vec<String>,
 }
 
 impl Help {
-    /// Adds what a help text says of the command `name`, and returns the commands below it.
+    /// Adds the lines that describe the command `name` to `found`, from the command's help text. Returns its
+    /// subcommands.
     fn read(text: &str, name: &str, found: &mut BTreeSet<String>) -> Vec<String> {
         let mut help = Help::default();
         let mut below = Vec::new();
@@ -117,7 +119,7 @@ impl Help {
                 .chain(bracketed(words, "aliases"));
             let aliases = aliases.flat_map(|names| names.split(", "));
             self.flags.extend(aliases.map(|flag| format!("{name} {flag}")));
-            // Every command has these.
+            // Leave out `-h` and `--help`, because every command has them.
             self.flags
                 .retain(|flag| !flag.ends_with(" -h") && !flag.ends_with(" --help"));
             found.extend(
@@ -149,7 +151,7 @@ fn bracketed<'a>(words: &'a str, what: &str) -> Option<&'a str> {
     Some(&rest[..end])
 }
 
-/// An argument without the name that the help has for it: `<FILE>...` is `<>...`.
+/// Returns an argument without its name in the help: `<FILE>...` becomes `<>...`.
 fn shape(argument: &str) -> String {
     argument.chars().filter(|c| "<>[]=.".contains(*c)).collect()
 }

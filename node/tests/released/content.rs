@@ -56,7 +56,8 @@ pub(crate) async fn record(program: &dyn Fn() -> Command, dir: &Path) -> Answers
             days.iter().all(|days| *days <= 2.0)
         };
         let has_compacted = |node| figures(&cluster, node, "quorate_compactions_total")[0] > 0.0;
-        // A replica that flushed a few samples after its compaction keeps them in a separate block for a while.
+        // It is enough that one node has merged its blocks, because a replica that flushed a few samples after its
+        // compaction keeps them in a separate block for a while.
         ((0..NODES).all(has_compacted) && (0..NODES).any(merged)).then_some(())
     });
     let recent_ms = now_ms() / MINUTE_MS * MINUTE_MS - 20 * MINUTE_MS;
@@ -237,7 +238,7 @@ fn seconds(ms: i64) -> String {
     format!("{}.{:03}", ms / 1_000, ms % 1_000)
 }
 
-/// Returns the values of a metric at a node, without that of the meta group.
+/// Returns the values of a metric's series on a node, except for the series of the meta group.
 fn figures(cluster: &Cluster, node: usize, name: &str) -> Vec<f64> {
     let (_, text) = get(cluster.http(node), "/metrics", &[]);
     let lines = text.lines().filter_map(|line| line.strip_prefix(name));
@@ -247,7 +248,7 @@ fn figures(cluster: &Cluster, node: usize, name: &str) -> Vec<f64> {
         .collect()
 }
 
-/// Waits until every node has put this many samples from its log into storage.
+/// Waits until every node has flushed a total of `samples` samples from its log to storage.
 fn flushed(cluster: &Cluster, samples: u64) {
     wait_until(&format!("the flush of {samples} samples"), || {
         let all = |node| {
@@ -316,7 +317,8 @@ fn questions(first_ms: i64, recent_ms: i64) -> Vec<Asked> {
         ask("default", "metadata", &[], &[]),
         ask("default", "label/job/values", &[], &window),
     ];
-    // This tenant has no samples left, and it is not defined when its series are forgotten.
+    // This tenant has no samples left. It gets only an instant query, because the time at which its series are retired
+    // is not defined.
     all.push(ask("brief", "query", &[("query", "requests_total")], &now));
     for tenant in ["default", "blue", "green"] {
         all.push(ask(tenant, "query", &[("query", "requests_total")], &now));

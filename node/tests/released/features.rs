@@ -136,7 +136,8 @@ pub(crate) fn record(program: &dyn Fn() -> Command, release: &Path) {
     archive::pack(store.directory(), &release.join(BACKUP));
 }
 
-/// Whether the release's folder has these files. The releases before format level 6 had none of these features.
+/// Whether the release's folder has this module's fixtures. The releases before format level 6 had none of the features
+/// that they cover.
 pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(ARCHIVE).exists()
 }
@@ -203,7 +204,7 @@ fn check_before_finalization(cluster: &Cluster) {
     assert_eq!(["", " --if-finalized"].map(apply), [false, true]);
 }
 
-/// Restores the tenant of a released backup into a cluster that runs.
+/// Restores the tenant of a released backup into a running cluster.
 fn restore_tenant(store: &Store, time: &str, expected: &Value) {
     let nodes = Nodes::bootstrap(1);
     let restore = format!(
@@ -211,7 +212,8 @@ fn restore_tenant(store: &Store, time: &str, expected: &Value) {
         store.url(),
         store.key_file()
     );
-    // The spans are older than this, unless the release was recorded within the last minute.
+    // The restore must be refused while the spans are older than the retention. They are older than one minute, unless
+    // the release was recorded just now.
     nodes.run("cluster limits set span_retention=1m --for default");
     nodes.assert_refused(
         &restore,

@@ -1,10 +1,11 @@
-//! The paths that a node serves, and by which methods.
+//! The paths that a node serves, with the HTTP methods of each.
 
 use std::collections::BTreeSet;
 
 use crate::support::agent;
 
-/// Every path. A new one belongs here, so that the next release promises it.
+/// Every path of the HTTP API. Add a new path here, so that the next release records it as part of its stable
+/// interface.
 const PATHS: &[&str] = &[
     "/",
     "/-/healthy",

@@ -26,7 +26,7 @@ async fn use_all(cluster: &Cluster) {
     let sample = |timestamp: i64, value: f64| vec![Sample { value, timestamp }];
     let labels = [("__name__", "used"), ("job", "metrics")];
     store(cluster.http(0), vec![series(&labels, sample(at_ms, 1.0), vec![])]);
-    // Another value for the same time, and a series with too many labels.
+    // Cause two refusals: a second value for the same timestamp, and a series with too many labels.
     let names: Vec<String> = (0..100).map(|number| format!("label_{number}")).collect();
     let many = names.iter().map(|name| (name.as_str(), "x"));
     let many: Vec<(&str, &str)> = many.chain([("__name__", "used")]).collect();

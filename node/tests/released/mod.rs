@@ -35,7 +35,7 @@ use answers::Answers;
 
 const NODES: usize = 3;
 
-/// The lines that are no longer promised because they were wrong, each with the reason.
+/// The lines of the recorded lists that no longer have to hold, because they were wrong. Each comes with the reason.
 const CORRECTED: &[(&str, &str)] = &[
     (
         "quorate cluster limits get --tenant $QUORATE_TENANT",
@@ -74,7 +74,7 @@ fn releases() -> Vec<PathBuf> {
     releases
 }
 
-/// The lists of what a program offers, by the names of their files.
+/// Returns the lists of the program's interfaces, each with the name of the file that records it.
 async fn offers(
     program: &dyn Fn() -> Command,
     promised_commands: &str,
@@ -130,8 +130,8 @@ async fn what_a_release_stored_is_answered_alike() {
             let data = dir.path().join(format!("node-{node}/data"));
             output(quorate().args(["raft-log", "verify"]).arg(data));
         }
-        // From the second start on, the nodes also read what this version has written, because the stop flushes the old
-        // log. In the end, the data is in this version's formats.
+        // From the second start on, the nodes also read what this version has written, because stopping them flushes
+        // the old log. At the third start, the data is in this version's formats.
         for (when, finalize) in [
             ("as released", false),
             ("after a stop by this version", true),

@@ -1,4 +1,4 @@
-//! Samples of every kind, made from their times.
+//! Generates samples of every kind. Their values are derived from their timestamps.
 
 use quorate_proto::v1::histogram::{Count, ZeroCount};
 use quorate_proto::v1::{BucketSpan, Histogram, MetricMetadata, Sample, TimeSeries};
@@ -26,7 +26,8 @@ pub(crate) fn count(all: &[TimeSeries]) -> u64 {
         .sum()
 }
 
-/// Counters of some jobs, and a series of odd values, with a sample at each time.
+/// Returns the counters of a few jobs, and a series of special float values. Each series has a sample at each of
+/// `times`.
 pub(crate) fn numbers(times: &[i64]) -> Vec<TimeSeries> {
     let mut all = Vec::new();
     for (number, job) in ["a", "b", "c", "gone"].into_iter().enumerate() {
@@ -36,7 +37,7 @@ pub(crate) fn numbers(times: &[i64]) -> Vec<TimeSeries> {
                 ("instance", instance),
                 ("job", job),
             ];
-            // Counts minutes, and starts anew once a day.
+            // The counter counts minutes, and resets once a day.
             let value = |ms: i64| (ms % DAY_MS / MINUTE_MS) as f64 * (number + 1) as f64 * 0.25;
             let sample = |ms: &i64| Sample {
                 value: value(*ms),

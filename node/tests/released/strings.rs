@@ -15,7 +15,7 @@ use super::features::post;
 use super::store::Store;
 use crate::support::{Cluster, exposed_metric, now_ms, quorate, wait_until};
 
-/// The lines of the release that are not archived.
+/// The number of the release's log lines that are not archived.
 const LOCAL_LINES: usize = 40;
 const REQUEST_LINES: usize = 100;
 
@@ -68,7 +68,8 @@ fn lines_and_strings(dir: &Path, start_ms: i64) -> (usize, usize) {
     (lines, strings)
 }
 
-/// Also checks that a request that is sent before and after the finalization is stored once.
+/// Checks that row groups have strings only after the finalization. Also checks that a request is stored once if it is
+/// sent both before and after the finalization.
 pub(super) fn check(release: &Path) {
     let dir = tempfile::tempdir().unwrap();
     archive::unpack(&release.join(NODE), dir.path());

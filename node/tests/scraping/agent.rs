@@ -1,4 +1,4 @@
-//! `quorate agent` while no node takes its samples, and afterwards.
+//! Tests `quorate agent` during and after a time in which no node accepts its samples.
 
 use std::process::Stdio;
 
@@ -11,7 +11,7 @@ use crate::support::wait_until;
 fn what_a_killed_agent_has_buffered_arrives() {
     let server = serve(|path, _| match path {
         "/metrics" => (200, "text/plain", "page 1".into()),
-        // Respond like a proxy that wants HTTPS. That is not a refusal of the samples.
+        // Respond like a proxy that requires HTTPS. The agent must not take this 400 as a refusal of the samples.
         _ => (
             400,
             "text/plain",
@@ -33,8 +33,8 @@ fn what_a_killed_agent_has_buffered_arrives() {
     };
     let files = || std::fs::read_dir(node.dir.path().join("buffer")).map_or(0, Iterator::count);
     let agent = start(format!("--url http://{server} --scrape jobs.yml"));
-    // Seven files are enough for the lock, the host, one file that may be unfinished, and two scrapes even if each
-    // spans two files.
+    // Seven files prove that at least two scrapes are buffered: one file is the lock, one is for the host, one may be
+    // unfinished, and each scrape spans at most two.
     wait_until("a filled buffer", || files() >= 7);
     drop(agent);
 

@@ -101,8 +101,8 @@ impl Posted {
         self.time_ms("endsAt") - self.time_ms("startsAt")
     }
 
-    /// Returns the alert in a form that can be compared. Times match only in their format, and links lead to different
-    /// servers.
+    /// Returns the alert in a form that can be compared between Quorate and Prometheus. Timestamps are reduced to their
+    /// format. The link is reduced to whether it names the metric, because the servers' addresses differ.
     fn comparable(&self) -> Value {
         let mut alert = self.alert.clone();
         for key in ["startsAt", "endsAt"] {
@@ -186,7 +186,7 @@ fn the_same_file_posts_the_same_alerts_as_prometheus() {
     assert_eq!((ours.lasts_ms(), theirs.lasts_ms()), (240_000, 240_000));
     assert_eq!(ours.alert["labels"]["place"], "north/left");
 
-    // The very first tick after a start has the labels too.
+    // An alert that is sent by the very first evaluation after a restart must have the same labels too.
     let Node { cluster, dir } = node;
     cluster.stop();
     let _node = Node::start_in(dir, &[]);

@@ -30,11 +30,11 @@ fn shown(address: &str) -> BTreeSet<String> {
     let series = r#"{__name__=~".+", __name__!~"ALERTS.*|scrape_(duration_seconds|series_added)"}"#;
     for mut sample in query(address, series) {
         let labels = &mut sample["metric"];
-        // The number of Prometheus's own metrics grows between scrapes.
+        // Skip this series, because the number of Prometheus's own metrics grows between scrapes.
         if labels["job"] == "real" && labels["__name__"] == "scrape_samples_scraped" {
             continue;
         }
-        // Prometheus 2 leaves bounds as they were written.
+        // Normalize `le`, because Prometheus 2 keeps bucket bounds as the target wrote them.
         if let Some(bound) = labels.get_mut("le") {
             *bound = bound.as_str().unwrap().trim_end_matches(".0").into();
         }
@@ -124,7 +124,7 @@ fn the_same_file_gives_the_same_targets_and_series() {
     );
     assert_eq!(exemplars[0]["exemplars"][0]["labels"]["trace_id"], "abc");
 
-    // A series goes, a target goes, and a job changes its format.
+    // Remove a series and a target, and change a job's scrape protocol.
     HAS_PASSED.store(true, Ordering::Relaxed);
     node.write("targets-1.yml", "");
     node.apply(&format!("{config}    scrape_protocols: [PrometheusProto]\n"));

@@ -1,4 +1,4 @@
-//! Discovery against servers of the test. Relabelling drops every target, so none is called.
+//! Tests service discovery against mock servers. Relabelling drops every target, so no target is scraped.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
@@ -132,7 +132,7 @@ fn what_kubernetes_refuses_costs_no_other_targets() {
         let endpoints = json!({"metadata": {"namespace": namespace, "name": "e"}, "subsets": subsets});
         let (status, items) = match (namespace, path.rsplit('/').next().unwrap()) {
             ("closed", _) | ("podless", "pods") | (_, "nodes") => (403, json!([])),
-            // These pods may still come, and change the labels.
+            // This error is transient: the pods may be listed later, and would then change the targets' labels.
             ("broken", "pods") => (500, json!([])),
             (_, "endpoints") => (200, json!([endpoints])),
             _ => (200, json!([])),
@@ -164,7 +164,7 @@ contexts: [{name: c, context: {cluster: k, user: u}}]
 clusters: [{name: k, cluster: {server: 'http://SERVER'}}]
 users: [{name: u, user: {USER}}]
 ";
-    // The one pod is named after the token.
+    // The server lists one pod, whose address shows which token the request had.
     let server = serve(|_, head| {
         let Some((_, token)) = head.lines().find_map(|line| line.split_once("Bearer ")) else {
             return (401, "application/json", String::new());

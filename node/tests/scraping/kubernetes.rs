@@ -27,7 +27,7 @@ impl ApiServer {
         let mut server = ApiServer {
             url: format!("https://{own}"),
             programs: Vec::new(),
-            // The server makes its certificate only when it starts.
+            // Skip the verification of the certificate, because the server creates it only when it starts.
             agent: unverifying_agent(),
             dir: tempfile::tempdir().unwrap(),
         };

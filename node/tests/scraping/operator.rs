@@ -50,7 +50,7 @@ fn start_with(server: &ApiServer, token: &str) -> Node {
     )
 }
 
-/// A target that lets in only the token `new`.
+/// Starts a target that accepts only the token `new`, and returns its address.
 fn target() -> String {
     serve(|_, head| {
         if head.contains("Bearer new") {
@@ -61,13 +61,13 @@ fn target() -> String {
     })
 }
 
-/// The object `shop/app` of a kind.
+/// Returns an object of this kind, with the name `app` in the namespace `shop`.
 fn custom(kind: &str, spec: &Value) -> Value {
     let metadata = json!({"namespace": "shop", "name": "app"});
     json!({"apiVersion": "monitoring.coreos.com/v1", "kind": kind, "metadata": metadata, "spec": spec})
 }
 
-/// An endpoint that calls `target` in place of its pods, with the token of the Secret `login`.
+/// Returns a monitor's endpoint that scrapes `target` instead of the pods, with the token from the Secret `login`.
 fn endpoint(target: &str) -> Value {
     json!({
         "authorization": {"credentials": {"name": "login", "key": "token"}},
@@ -286,7 +286,7 @@ fn conda_routes_dashboards_and_refusals_pass_between_a_real_api_server_and_a_nod
     node.run("backup create").unwrap();
     let restored = node.run("backup restore --config=store.yaml --kind dashboards --to-tenant copy");
     assert_contains!(restored.unwrap(), "it is the copy of a ConfigMap");
-    // The Event about the Probe comes back as a line.
+    // The Kubernetes Event about the Probe is stored as a log line.
     node.await_words(
         r#"logs search {job="kubernetes-events",kind="Probe"}"#,
         "InvalidConfiguration: Probe shop/app is not",

@@ -1,4 +1,4 @@
-//! Targets go to the nodes that know them.
+//! Tests that targets are owned by nodes whose discovery has found them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -49,7 +49,8 @@ fn a_node_that_restarts_while_discovery_is_down_owns_no_targets() {
     IS_DOWN.store(true, Ordering::SeqCst);
     nodes.stop(3);
     nodes.restart(3);
-    // Twenty scrapes take much longer than leadership would need to return to the restarted node.
+    // Wait long enough to see a wrong transfer: twenty scrapes take much longer than leadership would need to return to
+    // the restarted node.
     await_scrapes(20);
 
     IS_DOWN.store(false, Ordering::SeqCst);
@@ -58,7 +59,8 @@ fn a_node_that_restarts_while_discovery_is_down_owns_no_targets() {
     });
 }
 
-/// Checks SCR-2. Another node may be able to read the new source, and then takes the targets over.
+/// Checks SCR-2. The old targets stay for a while, because another node may be able to read the new source and take
+/// them over.
 #[test]
 #[ignore = "long: make test-long"]
 fn targets_stay_for_a_while_if_their_new_source_fails() {

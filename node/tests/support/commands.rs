@@ -32,7 +32,7 @@ pub(crate) fn refusal(command: &mut Command) -> String {
     String::from_utf8(done.stderr).unwrap()
 }
 
-/// Runs a command with this as its standard input.
+/// Runs a command with `input` as its standard input.
 pub(crate) fn with_input(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
     let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = piped.stderr(Stdio::piped()).spawn().unwrap();

@@ -11,7 +11,7 @@ use super::{now_ms, say};
 
 /// Enough targets for every shard to get some.
 pub(crate) const TARGETS: u64 = 32;
-/// A pause that leaves the processor to the nodes.
+/// The pause between rounds, which leaves CPU time for the nodes.
 const PAUSE: Duration = Duration::from_millis(50);
 /// How long the client retries a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -44,7 +44,8 @@ impl Load {
         }
     }
 
-    /// The last round whose write was acknowledged. It is the value of that round's samples of `rounds`.
+    /// Returns the number of the last round whose write was acknowledged. Each round writes its number as the value of
+    /// the metric `rounds`.
     pub(crate) fn acknowledged(&self) -> u32 {
         self.acknowledged.load(Ordering::Relaxed)
     }

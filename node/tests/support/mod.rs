@@ -19,7 +19,8 @@ use quorate_test_support::{DevCluster, DevNode, command, ports, wait};
 
 /// How long a test waits for a condition.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
-/// Many conditions start a command, so checking more often would take CPU time from the nodes.
+/// How often a condition is checked. Many conditions start a command, so checking more often would take CPU time from
+/// the nodes.
 const POLL: Duration = Duration::from_millis(50);
 
 pub(crate) const JSON: (&str, &str) = ("content-type", "application/json");
@@ -110,7 +111,8 @@ macro_rules! assert_contains {
 }
 pub(crate) use assert_contains;
 
-/// The values at a node's `/metrics` of all series of a metric, or of one series that is named with its labels.
+/// Reads a node's `/metrics`, and returns the values of all series of the metric `name`. If `name` includes labels,
+/// only that series is returned.
 pub(crate) fn own_series(address: &str, name: &str) -> Vec<f64> {
     let (status, text) = get(address, "/metrics", &[]);
     assert_eq!(status, 200, "{text}");
@@ -160,7 +162,7 @@ pub(crate) fn status_and_text(response: Result<http::Response<ureq::Body>, ureq:
     (status, response.body_mut().read_to_string().unwrap())
 }
 
-/// Status and text of what a server answers to GET.
+/// Sends a GET request, and returns the status and the body of the response.
 pub(crate) fn get(address: &str, path: &str, parameters: &[(&str, &str)]) -> (u16, String) {
     let request = agent().get(format!("http://{address}{path}"));
     status_and_text(request.query_pairs(parameters.iter().copied()).call())
@@ -172,7 +174,7 @@ pub(crate) fn get_with(address: &str, path: &str, (name, value): (&str, &str)) -
     status_and_text(request.header(name, value).call())
 }
 
-/// Status and text of what a server answers to POST.
+/// Sends a POST request, and returns the status and the body of the response.
 pub(crate) fn post(
     address: &str,
     path: &str,
@@ -192,7 +194,7 @@ pub(crate) fn tsdb_admin(address: &str, call: &str, parameters: &[(&str, &str)])
     status_and_text(request.send_form(parameters.iter().copied()))
 }
 
-/// `data` of a successful answer to GET.
+/// Sends a GET request that must succeed, and returns the field `data` of the response.
 pub(crate) fn data(address: &str, path: &str, parameters: &[(&str, &str)]) -> serde_json::Value {
     let (status, text) = get(address, path, parameters);
     assert_eq!(status, 200, "{path} {parameters:?}: {text}");
@@ -213,7 +215,7 @@ pub(crate) fn store(address: &str, timeseries: Vec<TimeSeries>) {
     assert_eq!(remote_write(address, timeseries), (204, String::new()));
 }
 
-/// Status and text of what a receiver of remote write answers.
+/// Sends a remote write, and returns the status and the body of the response.
 pub(crate) fn remote_write(address: &str, timeseries: Vec<TimeSeries>) -> (u16, String) {
     send(address, &RemoteWrite { timeseries })
 }
@@ -223,7 +225,7 @@ pub(crate) fn remote_write_body(timeseries: Vec<TimeSeries>) -> Vec<u8> {
     compressed(&prost::Message::encode_to_vec(&RemoteWrite { timeseries }))
 }
 
-/// Bytes as remote write compresses them.
+/// Compresses bytes with Snappy, as remote write does.
 pub(crate) fn compressed(bytes: &[u8]) -> Vec<u8> {
     snap::raw::Encoder::new().compress_vec(bytes).unwrap()
 }
@@ -344,7 +346,7 @@ impl Cluster {
         self.dev.supervisor.terminate(TIMEOUT).unwrap();
     }
 
-    /// Numbers and histograms of the one series that a selector finds, as a node reads them.
+    /// Reads the one series that a selector matches from a node, and returns its floats and its histograms.
     pub(crate) async fn read(&self, node: usize, selector: &str) -> (Vec<(i64, u64)>, Vec<Histogram>) {
         let url = format!("http://{}", self.grpc(node));
         let mut client = QueryClient::connect(url).await.unwrap();
@@ -397,7 +399,7 @@ impl Prometheus {
         let mut process = Process::spawn("Prometheus", command, &dir.join("log")).unwrap();
         let ready = process.await_that("its readiness", TIMEOUT, || {
             let status = agent().get(format!("http://{address}/-/ready")).call()?.status();
-            // With passwords it responds with 401.
+            // A Prometheus that requires passwords responds with 401, which also counts as ready.
             anyhow::ensure!(status == 200 || status == 401, "{status}");
             Ok(())
         });

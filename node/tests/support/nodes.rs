@@ -72,7 +72,7 @@ impl Nodes {
         self
     }
 
-    /// Starts the nodes of a new cluster, each with `own` flags too.
+    /// Starts the nodes of a new cluster. Each node also gets its own flags from `own`.
     pub(crate) fn start_initial_members(
         &mut self,
         count: u64,
@@ -114,7 +114,7 @@ impl Nodes {
         });
     }
 
-    /// Invites the next node, and starts it with `own` flags too.
+    /// Invites the next node, and starts it with the flags `own` in addition to the common ones.
     pub(crate) fn start_joining(&mut self, id: u64, own: &[String]) {
         let invitation: Value =
             serde_json::from_str(&self.run("cluster invite --host 127.0.0.1 --json")).unwrap();
@@ -129,7 +129,7 @@ impl Nodes {
 
     pub(crate) fn start(&mut self, id: u64, flags: &[String]) {
         let mut program = quorate();
-        // Checksums can be compared only when nothing is written.
+        // Turn off the node's own metrics, because checksums can be compared only while nothing is written.
         program
             .env("QUORATE_OWN_METRICS_INTERVAL", "0")
             .envs(self.environment.clone());
@@ -147,7 +147,7 @@ impl Nodes {
         });
     }
 
-    /// Whether a node is ready, and what it says; `None` if it doesn't respond.
+    /// Returns whether a node is ready, and the body of its response. Returns `None` if the node doesn't respond.
     pub(crate) fn readiness(&self, id: u64) -> Option<(bool, String)> {
         let scheme = if self.certificates.is_some() {
             "https"
@@ -155,7 +155,7 @@ impl Nodes {
             "http"
         };
         let request = unverifying_agent().get(format!("{scheme}://{}/-/ready", self.http(id)));
-        // A node with `join` has its port open, but serves only once it is admitted.
+        // Use a short timeout, because a joining node has its port open but responds only once it has been admitted.
         let request = request
             .config()
             .timeout_global(Some(Duration::from_secs(2)))
@@ -167,7 +167,7 @@ impl Nodes {
         ))
     }
 
-    /// Whether a node is running. One that has ended on its own is forgotten.
+    /// Whether a node is running. If the node has exited on its own, its process handle is dropped.
     pub(crate) fn is_running(&mut self, id: u64) -> bool {
         self.running
             .retain(|other, node| *other != id || node.try_wait().unwrap().is_none());
@@ -196,7 +196,7 @@ impl Nodes {
         self.flags.get_mut(&id).unwrap().push(flag);
     }
 
-    /// The nodes that start from now on have clocks that are wrong by this many days.
+    /// Shifts the clock by `error_days` for all nodes that start from now on.
     pub(crate) fn set_clock(&mut self, error_days: i64) {
         self.set_clock_minutes(error_days * 24 * 60);
     }
@@ -246,11 +246,12 @@ impl Nodes {
         errors.map(str::to_owned).collect()
     }
 
-    /// Runs a command line with a file that holds `text` as its last argument, until it succeeds.
+    /// Writes `text` to a file, and runs a command line with that file as its last argument. Retries until the command
+    /// succeeds.
     pub(crate) fn apply(&self, line: &str, text: &str) {
         let file = self.dir.path().join("applied.yml");
         std::fs::write(&file, text).unwrap();
-        // The rules group is created a moment after the start.
+        // The command may need retries, because the rules group is created a moment after the start.
         let line = format!("{line} {}", file.display());
         wait_for(&line, || self.try_run(&line).is_success.then_some(()));
     }
@@ -362,7 +363,8 @@ impl Nodes {
 
     /// Asserts that each shard has this many replicas, with the same content. Returns the checksum of each shard.
     pub(crate) fn equal_checksums(&self, count: usize) -> Vec<Value> {
-        // A replica is erased a moment after it has left, and followers learn of the last commit a moment later too.
+        // Retry, because a replica is erased only a moment after it has left its group, and followers learn of the last
+        // commit with a delay.
         wait_for("equal checksums", || {
             let checksums: Value = serde_json::from_str(&self.run("cluster checksums --json")).unwrap();
             let groups = checksums["groups"].as_array().unwrap();

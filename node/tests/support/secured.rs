@@ -21,7 +21,7 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// One node with certificates and these settings. Returns when it responds.
+    /// Starts one node with certificates and these settings. Returns when the node responds.
     pub(crate) fn start(dir: &Path, settings: &[String]) -> Node {
         let mut all = vec!["--replication-factor=1".to_owned(), certificates_of(dir, 1)];
         all.extend_from_slice(settings);
@@ -58,13 +58,13 @@ impl Node {
         *self = Node::start_as(dir, server, settings);
     }
 
-    /// A command of the administrator.
+    /// Returns a command that calls this node as the administrator.
     pub(crate) fn admin(&self, dir: &Path, arguments: &[&str]) -> Command {
         admin(dir, &self.grpc, arguments)
     }
 }
 
-/// A command of the administrator to any node whose certificates are in `dir`.
+/// Returns a command that calls `endpoint` as the administrator, with the certificates in `dir`.
 pub(crate) fn admin(dir: &Path, endpoint: &str, arguments: &[&str]) -> Command {
     let mut command = quorate();
     command

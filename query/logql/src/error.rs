@@ -27,8 +27,8 @@ impl QueryError {
         ))
     }
 
-    /// Converts an error of the engine. `max_bytes` is the limit of the whole query, of which an operator gets only
-    /// what is left.
+    /// Converts an error of the engine. `max_bytes` is the memory limit of the whole query, which the error reports
+    /// instead of the smaller limit that the operator was given.
     pub(crate) fn of_engine(error: EvalError, max_bytes: u64) -> QueryError {
         match error {
             EvalError::Limit {
@@ -36,7 +36,7 @@ impl QueryError {
                 ..
             } => QueryError::out_of_memory(max_bytes),
             EvalError::Limit { .. } => QueryError::TooLarge(error.to_string()),
-            // The operands are in memory, so only their reservation can fail.
+            // The operands are in memory, so a source error can only mean that reserving memory has failed.
             EvalError::Source(error) => QueryError::Refused(error.to_string()),
             EvalError::Aborted(_) => QueryError::Aborted,
             _ => QueryError::Invalid(error.to_string()),

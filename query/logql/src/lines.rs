@@ -15,7 +15,7 @@ use crate::syntax::tree::{Selection, Stage, compare_first};
 pub struct LineQuery {
     selection: Selection,
     filter: LineFilter,
-    /// The stages that the filter doesn't replace.
+    /// The stages that still have to run after the store has applied the filter.
     stages: Arc<[Stage]>,
 }
 
@@ -74,7 +74,8 @@ impl Pipeline {
         self
     }
 
-    /// Visits the lines that pass, in their order and with their rows, until `visit` returns false.
+    /// Calls `visit` with the row number and the entry of each line that passes the stages, in order, until `visit`
+    /// returns false.
     pub fn run(&mut self, batch: &LineBatch, visit: &mut dyn FnMut(usize, Entry) -> bool) {
         for (row, time_ns) in batch.times_ns.iter().enumerate() {
             if let Some(text) = self.runner.run(&self.stages, batch, row)

@@ -1,4 +1,4 @@
-//! Translates as much of a query as possible into a filter that the store checks, with its index.
+//! Translates as much of a query as possible into a filter, which the store can evaluate with the help of its index.
 
 use quorate_attribute::Filter;
 use quorate_attribute::{Comparison, Test};
@@ -11,9 +11,11 @@ use crate::syntax::tree::{
     Anywhere, Condition, ERROR, ERROR_DETAILS, Selection, Stage, TextFilter, TextTest, Written,
 };
 
-/// A regular expression becomes at most this many tests. More would be slower than its automaton.
+/// The maximum number of tests into which a regular expression is translated. More tests would be slower than running
+/// the regular expression.
 const MAX_TESTS: usize = 32;
-/// A shorter text excludes too few lines to be worth a search of its own.
+/// The minimum length of a literal that is searched for separately. A shorter literal excludes too few lines to be
+/// worth the search.
 const MIN_LITERAL_BYTES: usize = 3;
 const EVERY_LINE: LineFilter = Filter::All(Vec::new());
 
@@ -37,8 +39,10 @@ fn anchored(pattern: &str) -> Result<GoRegex, QueryError> {
     GoRegex::new_anchored(pattern).map_err(|error| QueryError::Invalid(error.to_string()))
 }
 
-/// Translates a matcher. `test` builds a filter that requires the value to exist and to pass a test. A matcher treats a
-/// missing value as empty, so a matcher that accepts the empty value becomes the negation of its opposite.
+/// Translates a matcher. `test` builds a filter that requires the label to exist and its value to pass a test.
+///
+/// A matcher treats a missing label as empty, but such a filter rejects it. So a matcher that accepts the empty value
+/// is translated to "not (the label exists and doesn't match)".
 fn of_matcher(matcher: &Matcher, test: impl Fn(Test) -> LineFilter) -> Result<LineFilter, QueryError> {
     let listed = matcher
         .positive_values()
@@ -94,7 +98,7 @@ impl Necessary {
 }
 
 /// Returns the letter of a class such as `[Ee]`. The case-insensitive classes of `k` and `s` don't qualify, because
-/// they have a third character, which is not ASCII.
+/// each also contains a non-ASCII character.
 fn letter_in_both_cases(hir: &Hir) -> Option<char> {
     let HirKind::Class(Class::Unicode(class)) = hir.kind() else {
         return None;
@@ -106,7 +110,7 @@ fn letter_in_both_cases(hir: &Hir) -> Option<char> {
     is_pair.then_some(lower.start())
 }
 
-/// The text that a piece of an expression stands for, and whether it ignores case.
+/// If a piece of a regular expression is a literal, returns its text and whether it ignores case.
 fn literal(hir: &Hir) -> Option<(String, bool)> {
     match hir.kind() {
         HirKind::Literal(literal) => Some((str::from_utf8(&literal.0).ok()?.to_owned(), false)),
@@ -123,7 +127,7 @@ fn add_pieces<'h>(hir: &'h Hir, pieces: &mut Vec<&'h Hir>) {
     }
 }
 
-/// Returns a condition that a line must meet if the expression matches a part of it.
+/// Returns a condition that holds for every line in which the regular expression finds a match.
 fn of_regex(hir: &Hir) -> Necessary {
     let mut pieces = Vec::new();
     add_pieces(hir, &mut pieces);

@@ -8,7 +8,7 @@ use quorate_query::source::Reservation;
 use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, eval_instant, eval_range};
 use quorate_series::Labels;
 
-/// The engine of one query, with the reservation that grows with its memory.
+/// The engine of one query. It holds the query's memory reservation, which grows as the query needs more memory.
 #[derive(Debug, Default)]
 pub struct PromQlEngine(pub Option<Arc<dyn Reservation>>);
 
@@ -47,8 +47,8 @@ impl Engine for PromQlEngine {
 
 struct Operands([Vec<Arc<MatrixSeries>>; 2], Option<Arc<dyn Reservation>>);
 
-/// A query's reservation as one of its operators uses it, together with the bytes that the query holds outside that
-/// operator.
+/// The query's memory reservation, as one operator sees it. The second field is the number of bytes that the query
+/// holds outside of the operator, and is added to every amount that the operator reserves.
 #[derive(Debug)]
 struct Beside(Arc<dyn Reservation>, u64);
 

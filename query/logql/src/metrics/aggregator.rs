@@ -13,9 +13,9 @@ use crate::error::QueryError;
 use crate::stages::{Runner, Stop};
 use crate::syntax::tree::RangeOp;
 
-/// The most entries in the cache of a batch's series. This must be a power of two.
+/// The maximum number of entries in the cache of outcomes (`Aggregator::known`). This must be a power of two.
 const MAX_KNOWN: usize = 4096;
-/// What the allocator adds to the labels of a series.
+/// The allocator's overhead for the labels of one series.
 const ALLOCATION_BYTES: usize = 16;
 
 /// The series and the value of a line, if it passes the stages.
@@ -42,13 +42,13 @@ pub struct Aggregator {
     labels: Vec<u8>,
     series: HashMap<Vec<u8>, u32>,
     label_bytes: usize,
-    /// For each series, the slice and the index of the cell that it has used last.
+    /// For each series, the slice and the index of its most recently used cell.
     recent: Vec<Option<(u64, u32)>>,
     cell_indexes: HashMap<(u32, u64), u32>,
     cells: Vec<Cell>,
     samples: Vec<Sample>,
-    /// A cache of outcomes, indexed by a hash of stream and metadata. It is empty if outcomes depend on more than
-    /// these.
+    /// A cache of outcomes, indexed by a hash of a line's stream and metadata. It is empty if the query's outcomes also
+    /// depend on other parts of a line.
     known: Vec<Option<Known>>,
 }
 
@@ -70,7 +70,7 @@ impl Aggregator {
             sampling,
             op,
             slices,
-            // Series and cells are numbered with 32 bits.
+            // Cap the memory so that the indexes of series and cells fit in 32 bits.
             max_bytes: max_bytes.min((u32::MAX as usize).saturating_mul(size_of::<Cell>())),
             labels: Vec::new(),
             series: HashMap::new(),
@@ -193,7 +193,8 @@ impl Aggregator {
         Ok(Some((series, value)))
     }
 
-    /// Adds a value that doesn't belong to the last cell of its series. The first value of a series comes here too.
+    /// Adds a value that doesn't belong to the most recently used cell of its series. This includes the first value of
+    /// a series.
     #[inline(never)]
     fn add_elsewhere(&mut self, slice: u64, sample: Sample) -> Result<(), QueryError> {
         let series = sample.series;

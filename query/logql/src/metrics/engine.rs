@@ -19,16 +19,17 @@ pub struct Operation<'a> {
     pub times: Times,
     /// The limits of the evaluation.
     pub options: &'a EvalOptions<'a>,
-    /// The memory that the query holds besides what the operator takes.
+    /// The memory that the query holds outside of this operator.
     pub held_bytes: u64,
 }
 
 /// Computes what LogQL shares with PromQL, for one query.
 pub trait Engine {
-    /// Makes the query's share of the node's memory at least `bytes` large. It may block until there is room.
+    /// Grows the query's memory reservation to at least `bytes`. The call may block until the node has enough free
+    /// memory.
     fn reserve(&self, bytes: u64) -> Result<(), SourceError>;
 
-    /// The result of an operator.
+    /// Evaluates an operator.
     fn evaluate(&self, operation: Operation<'_>) -> Result<Value, EvalError>;
 
     /// Returns the φ-quantile of `values`, and reorders them.

@@ -56,7 +56,7 @@ impl Evaluation<'_> {
         (self.options.abort)().map_or(Ok(()), |_| Err(QueryError::Aborted))
     }
 
-    /// A series that has one value at the steps whose times `is_present` accepts.
+    /// Returns a series that has `value` at each step whose time `is_present` accepts.
     pub(super) fn constant(
         &self,
         labels: Labels,
@@ -82,7 +82,7 @@ impl Evaluation<'_> {
                 .sum::<usize>();
         self.check_memory(held_bytes)?;
         let options = EvalOptions {
-            // A value counts only at its own step.
+            // Use the shortest lookback, so that a value is visible only at its own step.
             lookback_ms: 1,
             max_memory_bytes: self.options.max_memory_bytes - held_bytes as u64,
             delayed_name_removal: false,
@@ -162,7 +162,7 @@ impl Evaluation<'_> {
                 .chain(&mut numbers[1])
                 .for_each(|value| *value = divisor(*value));
         }
-        // Leave out the modifiers that PromQL would refuse here, because LogQL ignores them.
+        // LogQL ignores modifiers that don't apply to the operator, whereas PromQL refuses them. So leave them out.
         let mut operator = it.op.as_str().to_owned();
         if it.returns_bool && it.op.is_comparison() {
             operator += " bool";

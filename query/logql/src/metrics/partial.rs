@@ -10,7 +10,7 @@ pub struct Partial {
     /// The canonical bytes of the labels of each series.
     pub(super) series: Vec<Vec<u8>>,
     pub(super) cells: Vec<Cell>,
-    /// The individual values. They replace the cells for the functions that need every value.
+    /// The individual values, which are kept instead of cells if the function needs every value.
     pub(super) samples: Vec<Sample>,
 }
 
@@ -45,7 +45,8 @@ pub(super) struct Sample {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Summary {
     pub(super) count: u64,
-    /// The sum of the values, or their mean for a variance, or the value that the function selects.
+    /// The sum of the values. For a variance this is their mean, and for a function that selects one value it is that
+    /// value.
     pub(super) value: f64,
     /// For a variance, the sum of the squared distances of the values from their mean.
     pub(super) squares: f64,
@@ -64,7 +65,7 @@ impl Summary {
         }
     }
 
-    /// Whether this value comes before `other`. Values with the same time are ordered by size, so that the result
+    /// Whether this value comes before `other`. Values with the same time are ordered numerically, so that the result
     /// doesn't depend on where lines are stored.
     fn is_before(&self, other: &Summary) -> bool {
         self.position

@@ -163,7 +163,8 @@ impl MetricPlan {
         Ok(Value::Vector(samples.collect()))
     }
 
-    /// Evaluates a subexpression. `held_bytes` is the memory of the left operands that wait for this result.
+    /// Evaluates a subexpression. `held_bytes` is the memory of the left operands that have already been evaluated, and
+    /// are kept until this result is ready.
     fn matrix(
         &self,
         expr: &Expr,
@@ -189,7 +190,8 @@ impl MetricPlan {
             Expr::Range(range) => of_range(range),
             Expr::Aggregation(it) => match summed_range(it) {
                 Some(range) => of_range(range),
-                // A `max` or `min` is applied here too, because nodes up to 0.7.0 respond with ungrouped series.
+                // This also covers a `max` or `min` that the Raft groups compute. It is applied again here, because
+                // nodes up to 0.7.0 respond with ungrouped series.
                 None => evaluation.aggregate(
                     it,
                     self.matrix(&it.inner, partials, evaluation, held_bytes)?,

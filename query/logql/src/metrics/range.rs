@@ -117,7 +117,8 @@ impl RangePlan {
         Ok(matrix)
     }
 
-    /// Returns the labels of the result of `absent_over_time`: those whose only matcher in the selector is an `=`.
+    /// Returns the labels of the result of `absent_over_time`. A label is included if the selector has exactly one
+    /// matcher for it, and that matcher is `=`.
     fn absent_labels(&self) -> Labels {
         let matchers = &self.range.selection.matchers;
         let mut labels = LabelsBuilder::new();
@@ -135,7 +136,8 @@ impl RangePlan {
     }
 }
 
-/// Gives equal series one number, and sorts cells and samples by series and time.
+/// Merges partial results. Series with equal labels get the same number, and cells and samples are sorted by series and
+/// time.
 fn merge(partials: Vec<Partial>) -> Result<Partial, QueryError> {
     let mut merged = Partial::default();
     let mut numbers: HashMap<Vec<u8>, u32> = HashMap::new();

@@ -30,12 +30,13 @@ pub(super) struct Sampling {
     pub(super) counts_bytes: bool,
     /// The grouping of the series. Its names are sorted and distinct.
     grouping: Grouping,
-    /// The grouping of an enclosing `max` or `min`. It only removes labels from the finished series, because `grouping`
-    /// also decides how far parsers read, and thus which lines have an error.
+    /// The grouping of an enclosing `max` or `min`, which only removes labels from the finished series. It is kept
+    /// apart from `grouping`, because `grouping` also decides how far parsers read, and thus which lines have an error.
     outer_grouping: Option<Grouping>,
     /// The only labels that are read, or `None` if the series keep all labels.
     pub(super) wanted: Option<Vec<Text>>,
-    /// As in Loki, a query that names `__error__` and groups its series may count lines that a parser has failed on.
+    /// Whether lines are counted even if a parser has failed on them. As in Loki, that is allowed if the query names
+    /// `__error__` and groups its series.
     counts_parser_errors: bool,
 }
 
@@ -90,7 +91,7 @@ impl Sampling {
         sampling
     }
 
-    /// Omits the stages that only produce a text which nothing reads.
+    /// Removes the stages whose only effect is to change the line's text, if nothing reads the text after them.
     fn omit_unread_texts(&mut self, only_makes_text: fn(&Stage) -> bool) {
         let mut is_read = self.counts_bytes;
         self.stages.reverse();
@@ -144,7 +145,8 @@ impl Sampling {
         }
     }
 
-    /// Whether lines with the same stream and metadata get the same series, and keep their texts.
+    /// Whether the stages neither read nor change a line's text, and don't read its time. Lines with the same stream
+    /// and metadata then belong to the same series.
     pub(super) fn depends_only_on_labels(&self) -> bool {
         let reads_time = |stage: &Stage| stage.formats().iter().any(|format| format.reads_time());
         !self
@@ -204,7 +206,8 @@ impl Sampling {
                 .filter_map(|name| Some((name.as_str(), row.get(name)?)))
                 .for_each(put);
         }
-        // In Loki, the details of a dropped error stay only in series that keep all labels.
+        // As in Loki, `__error_details__` is kept only in series that keep all labels, so any `without` list removes
+        // it.
         if !names.is_empty() {
             row.remove(ERROR_DETAILS);
         }

@@ -1,4 +1,4 @@
-//! The lines behind one series of a metric query, for the notifications of an alert.
+//! Finds the log lines from which one series of a metric query was computed, for the notifications of an alert.
 
 use quorate_attribute::Window;
 use quorate_promql::ast::BinaryOp;
@@ -21,7 +21,8 @@ pub struct LineSource {
 struct Above<'a> {
     /// Whether the operators may have removed labels.
     has_removed: bool,
-    /// The labels that the result is grouped by. If the result's series lacks such a label, its lines lack it too.
+    /// The labels that the result is grouped by. If the resulting series lacks such a label, the lines that it was
+    /// computed from lack the label too.
     grouped: &'a [String],
     /// The labels that don't come from the lines.
     added: Vec<&'a str>,

@@ -118,7 +118,7 @@ impl Slices {
         step * self.step_ns
     }
 
-    /// The slice of a position, and all positions in that slice.
+    /// Returns the slice that contains a position, and the range of positions that this slice covers.
     pub(super) fn slice(&self, position: u64) -> (u64, Range<u64>) {
         let step = position / self.step_ns;
         let start = step * self.step_ns;
@@ -136,8 +136,8 @@ impl Slices {
         self.whole_steps > 0 || slice.is_multiple_of(2)
     }
 
-    /// Takes the slices of some items, in ascending order. Yields each step whose range contains any items, with the
-    /// indexes of those items.
+    /// Given the slice of each item in ascending order, yields each step whose range contains any items, together with
+    /// the indexes of those items.
     pub(super) fn ranges(&self, slices: &[u64]) -> impl Iterator<Item = (u64, Range<usize>)> {
         let mut step = 0;
         let mut start = 0;

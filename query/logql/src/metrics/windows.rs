@@ -12,7 +12,7 @@ fn range_seconds(range: &tree::Range) -> f64 {
     seconds(range.range_ms * 1_000_000)
 }
 
-/// Merges the cells of ranges that only move forward, in constant time for each cell.
+/// Summarizes a sliding range of cells in amortized constant time per cell. The range may only move forward.
 ///
 /// Each cell before `middle` holds the summary of itself and all later cells up to `middle`. `rest` summarizes the
 /// cells from `middle` on.
@@ -101,7 +101,8 @@ pub(super) fn of_samples<E>(
 }
 
 /// Returns the increase over a range that begins at the position `start`. As in PromQL's `rate`, the increase is
-/// extrapolated to each end of the range that the samples come near, and otherwise by half their spacing.
+/// extrapolated to an end of the range if a sample is close to that end. Otherwise it is extrapolated by half the
+/// average distance between samples.
 fn counter_increase(samples: &[Sample], start: u64, range_ms: i64) -> f64 {
     let [first, .., last] = samples else {
         return 0.0;

@@ -1,11 +1,11 @@
-//! Tracks which bytes a hole (the `<_>` of a pattern) has contained. That is used to prove that the filter `|>` finds
-//! the end of the hole.
+//! Tracks which bytes a hole (the `<_>` of a pattern) has contained. These sets are used to prove that the filter `|>`
+//! finds the end of the hole.
 
 use serde::{Deserialize, Serialize};
 
-/// A quote without a backslash before it, which no string of JSON contains. It shares its bit with a control character.
+/// The bit for an unescaped quote, which never occurs inside a JSON string. A control character shares this bit.
 const BARE_QUOTE: u128 = 1 << 1;
-/// A line break without indentation after it, which the frames of a stack trace don't contain.
+/// The bit for a line break that isn't followed by indentation, which never occurs among the frames of a stack trace.
 const UNINDENTED: u128 = 1 << 2;
 
 /// The set of bytes that occur in some texts. All bytes beyond ASCII count as one. The set may have more bytes than the
@@ -16,7 +16,8 @@ pub(super) struct ByteSet(u128);
 impl ByteSet {
     pub(super) const ALL: ByteSet = ByteSet(u128::MAX);
 
-    /// Returns the set for a text that may be joined to others.
+    /// Returns the set for a text that may be concatenated with other texts. A quote at its start counts as unescaped,
+    /// and a line break at its end as unindented.
     pub(super) fn of(text: &[u8]) -> ByteSet {
         let mut set = ByteSet::within(text);
         if text.first() == Some(&b'"') {
@@ -49,12 +50,12 @@ impl ByteSet {
         ByteSet(self.0 | other.0)
     }
 
-    /// Whether the first occurrence of `literal` is sure to be at the end of the text, when it is appended to any of
-    /// these texts.
+    /// Whether `literal` reliably marks the end of any text that consists of these bytes. That is, in the text followed
+    /// by `literal`, the first occurrence of `literal` is certainly the appended one.
     ///
     /// Suppose that an occurrence began k bytes earlier. Then the text would contain the first k bytes of the literal,
-    /// and k would be a period of the literal, or at least its length. So the text would contain all bytes of the
-    /// literal's shortest period.
+    /// and k would either be a period of the literal or be at least the literal's length. In both cases the text would
+    /// contain all bytes of the literal's shortest period.
     pub(super) fn ends_at(self, literal: &[u8]) -> bool {
         let period = (1..literal.len()).find(|shift| literal.starts_with(&literal[*shift..]));
         ByteSet::within(&literal[..period.unwrap_or(literal.len())]).0 & !self.0 != 0

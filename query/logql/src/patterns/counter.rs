@@ -17,9 +17,10 @@ use crate::lines::LineQuery;
 use crate::stages::{Runner, Stop};
 use crate::syntax::tree::Stage;
 
-/// Once a group has this many shapes, it merges and folds them into half as many.
+/// The maximum number of shapes of one Raft group. When it is reached, the shapes are merged and folded until half as
+/// many remain.
 const MAX_SHAPES: usize = 10_000;
-/// The most steps of a range.
+/// The maximum number of steps in a range.
 const MAX_STEPS: u64 = 11_000;
 
 /// Which lines are counted, and in which steps.
@@ -34,9 +35,9 @@ pub struct PatternSteps {
 }
 
 impl PatternSteps {
-    /// Refuses too many steps.
+    /// Fails if the window has too many steps.
     pub fn check(self) -> Result<(), QueryError> {
-        // The window may begin within its first step.
+        // Allow one more step, because the window may begin in the middle of its first step.
         if self.step_of(self.window.end_ns) > MAX_STEPS + 1 {
             let what = format!("a range has at most {MAX_STEPS} steps; use a larger step");
             return Err(QueryError::Invalid(what));

@@ -1,8 +1,9 @@
-//! Bounds the number of shapes without losing a line, by folding shapes with a common prefix.
+//! Bounds the number of shapes while still counting every line. Shapes with a common prefix are *folded*: they are
+//! replaced by one shape that consists of the prefix and a hole.
 //!
 //! A *class* is all shapes of one service and level, and a *family* is the shapes of a class that share a prefix. Only
-//! the classes with the most shapes are folded, and in these the largest families first. So a rare line keeps its
-//! pattern even among many lines that all differ.
+//! the classes with the most shapes are folded, and within a class the largest families are folded first. So a rare
+//! line keeps its pattern even among many lines that all differ.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -15,9 +16,11 @@ use super::shape::{FIXED, Shape, WORD};
 use super::similar::merge_similar;
 use super::variant::{Variant, join_equal};
 
-/// How many words and values a folded shape keeps. If folding to one length leaves too many shapes, the next is tried.
+/// The prefix lengths, in words and values, that a folded shape keeps. If folding to one length leaves too many shapes,
+/// the next length is tried.
 const KEPT_WORDS: [usize; 6] = [24, 12, 6, 3, 2, 1];
-/// Families of this size are folded at every length before smaller ones are.
+/// Families with at least this many shapes are folded first. Smaller families are folded only after all prefix lengths
+/// have been tried on the large ones.
 const LARGE_FAMILY: usize = 16;
 /// Each class keeps at least this many shapes. There must be room for the shape of the empty line, and for the one that
 /// matches all other lines.
@@ -57,7 +60,7 @@ pub(super) fn at_most(variants: Vec<Variant>, max: usize) -> (Vec<Variant>, bool
     (folded, true)
 }
 
-/// The most variants that each class may keep, so that all together have at most `max`.
+/// Returns the maximum number of variants that each class may keep, so that all classes together have at most `max`.
 fn fair_share(variants: &[Variant], max: usize) -> usize {
     let classes = variants.chunk_by(|one, next| one.class() == next.class());
     let mut sizes = Vec::from_iter(classes.map(<[Variant]>::len));
@@ -82,7 +85,7 @@ fn fold_class(mut class: Vec<Variant>, share: usize) -> Vec<Variant> {
             fold_families(&mut class, words, min_family, share);
         }
     }
-    // The remaining shapes have no common prefix, so the rarest ones become a single hole.
+    // The remaining shapes have no common prefix, so replace the rarest ones with one shape that is only a hole.
     class.order_by_key(|variant| Reverse(variant.tally.lines));
     for variant in class.iter_mut().skip(share.saturating_sub(2)) {
         cut(&mut variant.shape, 0);
@@ -115,8 +118,8 @@ fn fold_families(class: &mut Vec<Variant>, words: usize, min_family: usize, shar
     join_equal(class);
 }
 
-/// Returns the offset in the key at which a word or value begins after the first `words` of them, or `None` if there
-/// are no more.
+/// Skips the first `words` words and values of a shape, and returns the offset in the key at which the next one begins.
+/// Returns `None` if there is no next one.
 fn start_length(shape: &Shape, words: usize) -> Option<usize> {
     let starts = shape.tokens().scan(0, |end, token| {
         let start = std::mem::replace(end, *end + 1 + token.text.len());
@@ -126,7 +129,7 @@ fn start_length(shape: &Shape, words: usize) -> Option<usize> {
     starts.nth(words).map(|(start, _)| start)
 }
 
-/// Replaces all tokens from the offset `length` in the key on with one hole.
+/// Truncates the shape's key at the offset `length`, and replaces the removed tokens with one hole.
 fn cut(shape: &mut Shape, length: usize) {
     if length < shape.key.len() {
         shape.key.truncate(length);

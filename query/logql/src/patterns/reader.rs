@@ -5,7 +5,7 @@ use super::shape::{FIXED, HOLE, Shape, VALUE, WORD};
 
 /// Once a shape is this long, the rest of the line is one hole.
 const MAX_KEY_BYTES: usize = 1024;
-/// A longer word or value is one hole.
+/// A word or value that is longer than this becomes one hole.
 const MAX_TOKEN_BYTES: usize = 160;
 /// How many unindented lines of a multi-line text are part of its shape. A stack trace names its errors in these lines.
 const MAX_TEXT_LINES: usize = 4;
@@ -23,7 +23,8 @@ const MESSAGES: [&str; 11] = [
     "body",
     "text",
 ];
-/// Short numbers in these fields are kinds of events, not quantities.
+/// A short number in one of these fields identifies a kind of event, and is not a quantity. So it doesn't become a
+/// hole.
 const CODES: [&str; 5] = ["status", "code", "statuscode", "level", "errno"];
 const METHODS: [&str; 7] = ["GET ", "POST ", "PUT ", "DELETE ", "HEAD ", "PATCH ", "OPTIONS "];
 const MONTHS_AND_DAYS: &[u8] = b"JanFebMarAprMayJunJulAugSepOctNovDecMonTueWedThuFriSatSun";
@@ -86,7 +87,7 @@ impl Field {
 /// Whether a part of a word is a number, a time, an address or an id.
 fn varies(part: &[u8]) -> bool {
     let digits = part.iter().filter(|byte| byte.is_ascii_digit()).count();
-    // Such as `org.example.http2.StreamException`.
+    // A class name, such as `org.example.http2.StreamException`, may have a digit without being an id.
     let is_class_name = digits == 1 && part.len() >= 24 && part.contains(&b'.');
     (digits > 0 && !is_class_name)
         || part.contains(&b'@')
@@ -113,7 +114,7 @@ fn closing_quote(text: &[u8]) -> Option<usize> {
     }
 }
 
-/// Whether the request of an access log ends here, so that its status follows.
+/// Whether `before` ends with the quoted request of an access log, so that the HTTP status comes next.
 fn ends_request(before: &[u8]) -> bool {
     before.ends_with(b"\" ") && before.len() >= 10 && before[before.len() - 10..].starts_with(b"HTTP/")
 }
@@ -296,8 +297,8 @@ impl ShapeReader {
         }
     }
 
-    /// Adds a token that is entirely a hole. Consecutive words of this kind are joined, so that a date, a time or a
-    /// list of numbers has one shape.
+    /// Adds a token that consists only of a hole. Consecutive words of this kind are joined into one hole, so that a
+    /// date, a time or a list of numbers always has the same shape.
     fn whole_hole(&mut self, kind: u8, bytes: ByteSet) {
         let Shape { key, holes } = &mut self.shape;
         self.is_in_fixed = false;

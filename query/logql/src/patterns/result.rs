@@ -11,9 +11,9 @@ use super::counter::Shapes;
 use super::fold::at_most;
 use super::variant::Tally;
 
-/// The most patterns of a result.
+/// The maximum number of patterns in a result.
 pub const MAX_PATTERNS: usize = 5_000;
-/// The most services that a pattern names.
+/// The maximum number of services that are listed for one pattern.
 const MAX_SERVICES: usize = 10;
 
 /// The patterns of some lines. Each line is counted under exactly one of them.
@@ -30,9 +30,10 @@ pub struct Patterns {
 pub struct LinePattern {
     /// The pattern. The filter `|>` with it matches all these lines, and may match others too.
     pub pattern: String,
-    /// The `detected_level` of the lines. It is empty if there were too many levels to keep apart.
+    /// The `detected_level` of the lines. It is empty if there were too many levels to count them separately.
     pub level: Text,
-    /// The first ten services of the lines, by name. The list is empty if there were too many to keep apart.
+    /// The alphabetically first ten services of the lines. The list is empty if there were too many services to count
+    /// them separately.
     pub services: Vec<Text>,
     /// The number of lines.
     pub lines: u64,

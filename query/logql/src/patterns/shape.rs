@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 use super::byte_set::ByteSet;
 use crate::text::pattern::split_at_capture;
 
-/// Begins a token that similar shapes share: punctuation, the name of a field, or a status code.
+/// Marks the start of a token that must be equal in similar shapes: punctuation, the name of a field, or a status code.
 pub(super) const FIXED: u8 = 0xf8;
-/// Begins a word of a message.
+/// Marks the start of a word of a message.
 pub(super) const WORD: u8 = 0xf9;
-/// Begins the value of a field, or a quoted text.
+/// Marks the start of a field's value, or of a quoted text.
 pub(super) const VALUE: u8 = 0xfa;
 /// A hole where merged shapes differed.
 pub(super) const MERGED: u8 = 0xfe;
@@ -77,7 +77,7 @@ impl Shape {
         self.holes.push(bytes);
     }
 
-    /// Adds the holes of a shape with the same key.
+    /// Adds to each hole the bytes of the corresponding hole in `holes`, which belong to a shape with the same key.
     pub(super) fn widen(&mut self, holes: &[ByteSet]) {
         for (own, other) in self.holes.iter_mut().zip(holes) {
             *own = own.with(*other);
@@ -86,8 +86,8 @@ impl Shape {
 
     /// Returns a pattern with which `|>` matches every line of this shape.
     ///
-    /// That filter takes each literal where it first occurs, and never backtracks. So a literal that might occur within
-    /// the hole before it becomes a part of that hole.
+    /// That filter matches each literal at its first occurrence, and never backtracks. So if a literal might also occur
+    /// inside the preceding hole, the literal is made part of that hole.
     pub(super) fn pattern(&self) -> String {
         let (mut pattern, captures) = self.captures();
         let mut absorbed = ByteSet::default();
@@ -95,7 +95,7 @@ impl Shape {
             let bytes = absorbed.with(*own);
             let widened = bytes.with(ByteSet::of(literal.as_bytes()));
             let next = captures.get(at + 1);
-            // One capture reads better than several with blanks between them.
+            // Join captures that only blanks separate, because one capture is easier to read.
             let is_needless = literal.trim().is_empty()
                 && next
                     .is_some_and(|(next, end)| end.is_empty() || widened.with(*next).ends_at(end.as_bytes()));

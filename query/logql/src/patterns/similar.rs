@@ -14,9 +14,10 @@ use super::variant::{Variant, join_equal};
 
 /// A column with at least this many values counts as a parameter of the message, and may become a hole.
 const MANY: usize = 6;
-/// Words that vary side by side are different messages, unless each has this many values.
+/// Adjacent words that vary are taken to be different messages, unless each of these columns has at least this many
+/// values.
 const VERY_MANY: usize = 24;
-/// Fields with few values divide one message into at most this many patterns.
+/// The maximum number of patterns into which one message is split by fields that have few values.
 const MAX_COMBINATIONS: usize = 8;
 
 struct Row<'a> {
@@ -88,14 +89,14 @@ fn variety(rows: &[Row<'_>], column: usize) -> usize {
     match values[..] {
         [_] => 1,
         _ if values.contains(&&[MERGED][..]) => VERY_MANY,
-        // A hole stands for several values.
+        // A hole stands for several values, so it counts twice.
         _ if values.contains(&&[HOLE][..]) => values.len() + 1,
         _ => values.len(),
     }
 }
 
-/// Returns the column by which to divide the rows, and the number of combinations that is left for each part. Returns
-/// `None` if the rows should be merged.
+/// Returns the column by which to split the rows, and the budget of combinations (see `MAX_COMBINATIONS`) that remains
+/// for each part. Returns `None` if the rows should be merged instead.
 fn divider(tokens: &[Token<'_>], varying: &[(usize, usize)], combinations: usize) -> Option<(usize, usize)> {
     let of_kind = |kind| {
         varying

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::shape::Shape;
 
-/// An example is the start of a line, of at most this length.
+/// The maximum length of an example. A longer line is truncated.
 const MAX_EXAMPLE_BYTES: usize = 1024;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -191,7 +191,8 @@ impl Parsers {
             let found = as_name(key, &mut self.name);
             if !keys.is_empty() {
                 let label = keys.iter().find(|(_, wanted)| wanted == found || wanted == key);
-                // Loki also takes a key that has the label's own name.
+                // Like Loki, also accept a key that equals the name of the label, even if the query maps another key to
+                // that label.
                 if let Some((name, _)) = label.or_else(|| keys.iter().find(|(name, _)| name == found)) {
                     row.set_beside_stream(name, value);
                 }
@@ -230,7 +231,8 @@ impl Parsers {
     /// fields become labels.
     pub(super) fn unpack(&mut self, text: &str, row: &mut Row) -> Option<String> {
         match self.unpacked(text, row) {
-            // Loki doesn't parse a line whose labels are complete, so it finds no error there.
+            // Report the error only if wanted labels are still missing. Otherwise Loki doesn't parse the line, and so
+            // finds no error.
             Err(error) if !text.is_empty() && !row.is_complete() => {
                 row.fail_to_parse(JSON_ERROR, error);
                 None

@@ -56,11 +56,12 @@ pub(crate) struct Row {
     /// The indexes of the slots that the current line has used.
     listed: Vec<usize>,
     values: String,
-    /// The stream of the last line. The next fields hold the states of its labels, and where their values end.
+    /// The stream of the previous line. The next two fields cache the states of the stream's labels, and the offset at
+    /// which their values end.
     stream: Option<Arc<LineStream>>,
     stream_states: Vec<(usize, State)>,
     stream_bytes: usize,
-    /// How many wanted labels neither metadata nor a stage has set.
+    /// The number of wanted labels that haven't been set yet by metadata or by a stage.
     missing: usize,
     missing_in_stream: usize,
     added_bytes: usize,
@@ -303,7 +304,7 @@ impl Row {
         self.value(ERROR_SLOTS[0]).filter(|error| !error.is_empty())
     }
 
-    /// Sets `__error__`, and `__error_details__` unless they are empty.
+    /// Sets `__error__`. Also sets `__error_details__`, unless `details` is empty.
     pub(crate) fn fail(&mut self, error: &str, details: impl Display) {
         self.store(ERROR_SLOTS[0], Category::Parsed, error);
         let mut text = std::mem::take(&mut self.buffer);

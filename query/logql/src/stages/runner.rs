@@ -34,7 +34,7 @@ pub(crate) struct Runner {
     pub(crate) row: Row,
     parsers: Parsers,
     searches: RefCell<Searches>,
-    /// Once this function returns true, slow stages let no line pass.
+    /// Once this function returns true, a pipeline with slow stages drops every line.
     pub(crate) stop: Option<Stop>,
 }
 
@@ -56,8 +56,8 @@ impl Runner {
         batch: &'b LineBatch,
         line: usize,
     ) -> Option<Cow<'b, str>> {
-        // Templates, or many stages, can take long for one line. Calling `stop` for other pipelines would only slow
-        // them down.
+        // Call `stop` only for pipelines with templates or many stages, which can take long for one line. For other
+        // pipelines, the call would only add overhead.
         let is_slow = stages.len() > FEW_STAGES
             || stages
                 .iter()
@@ -66,7 +66,7 @@ impl Runner {
             return None;
         }
         let mut text = Cow::Borrowed(batch.text(line));
-        // A line that fails the first filters needs no labels.
+        // Run the leading line filters before loading the labels, because a line that fails them needs no labels.
         let mut stages = stages.iter().peekable();
         while let Some(Stage::TextFilter(filter)) =
             stages.next_if(|stage| matches!(stage, Stage::TextFilter(_)))

@@ -215,7 +215,8 @@ impl Parser<'_> {
         self.expect(",")?;
         let at = self.at();
         let regex = self.compiled(GoRegex::new_anchored)?;
-        // A replacement with groups compiles the expression once more.
+        // Count the memory twice, because a replacement that refers to groups compiles the regular expression a second
+        // time.
         self.count_regex(2 * regex.compiled.memory_bytes())?;
         let replacement = regex
             .compiled

@@ -131,7 +131,7 @@ impl<'a> Parser<'a> {
         Ok(string)
     }
 
-    /// Takes a string and compiles it. An error points at the string.
+    /// Consumes a string and compiles it. An error points at the string.
     pub(super) fn compiled<T, E: Display>(
         &mut self,
         compile: impl FnOnce(&str) -> Result<T, E>,
@@ -142,7 +142,7 @@ impl<'a> Parser<'a> {
         Ok(Written { source, compiled })
     }
 
-    /// Takes a quantity with its sign, if `accept` returns `Some` for it.
+    /// Consumes a quantity with its sign, if `accept` returns `Some` for it.
     pub(super) fn quantity<T>(&mut self, expected: &str, accept: fn(Quantity) -> Option<T>) -> Parsed<T> {
         let is_negative = self.take_any(&["-", "+"]) == Some("-");
         let quantity = match *self.peek() {
@@ -158,7 +158,7 @@ impl<'a> Parser<'a> {
         Ok(accepted)
     }
 
-    /// Takes one item or more, with commas between them.
+    /// Parses a comma-separated list of one or more items.
     pub(super) fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
         let mut items = vec![item(self)?];
         while self.takes(",") {

@@ -1,5 +1,5 @@
-//! Writes a tree as Loki's `format_query` does: on one line by `Display`, and by `pretty` on several if it is long.
-//! Where Loki's format would change the meaning, as by rounding a size, the meaning is kept.
+//! Formats a tree as Loki's `format_query` does. `Display` writes one line, and `pretty` splits a long query into
+//! several. The output differs from Loki's only where Loki's would change the meaning, for example by rounding a size.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -15,7 +15,7 @@ use super::tree::{
 };
 use crate::text::units;
 
-/// A longer expression is split.
+/// An expression that is longer than this is split into several lines.
 const LINE_BYTES: usize = 100;
 
 fn quoted(text: &str) -> String {

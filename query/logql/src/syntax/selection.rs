@@ -257,8 +257,8 @@ impl Parser<'_> {
         self.name().map(Choice::Name)
     }
 
-    /// Parses a label filter. `and` binds more tightly than `or`. As in Loki, a comma or a space joins a filter with
-    /// all that follows it.
+    /// Parses a label filter. `and` binds more tightly than `or`. As in Loki, a comma or a space is an `and` whose
+    /// right operand is the whole rest of the filter.
     fn condition(&mut self, min_precedence: u8) -> Parsed<Condition> {
         self.nested(|parser| {
             let mut left = parser.simple_condition()?;

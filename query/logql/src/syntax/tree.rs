@@ -73,7 +73,8 @@ impl Stage {
     }
 }
 
-/// Reorders the filters after a parser that has no list of names, so that comparisons with quantities come first.
+/// Moves comparisons with quantities to the front of the filters that follow a parser, unless the parser lists the
+/// labels to extract.
 ///
 /// Loki evaluates these comparisons while it parses. So `| json | __error__="" | took > 1s` also skips lines whose
 /// `took` is not a duration.
@@ -160,7 +161,7 @@ pub(crate) enum LabelParser {
     Logfmt {
         is_strict: bool,
         keeps_empty: bool,
-        /// Labels and their keys. Without any, every key makes a label.
+        /// The labels to extract, each with its key. If the list is empty, every key becomes a label.
         keys: Vec<(String, String)>,
     },
     Pattern(Written<Pattern>),
@@ -235,7 +236,8 @@ pub(crate) const RANGE_OPS: [(&str, RangeOp); 15] = [
 ];
 
 impl RangeOp {
-    /// Whether the function's result for several series together is the sum of its results for each.
+    /// Whether applying the function to the combined lines of several series gives the sum of its results for each
+    /// series.
     pub(crate) fn is_additive(self) -> bool {
         matches!(self, RangeOp::Count | RangeOp::Rate | RangeOp::Sum) || self.counts_bytes()
     }

@@ -70,8 +70,8 @@ impl Functions for LineFunctions<'_> {
                 return replace(pattern, &new.replace('$', "$$"), text);
             }
             ("count", [Text(pattern), Text(text)]) => {
-                // Replacing each match with `-` gives a text that is one byte longer per match than removing the
-                // matches does.
+                // Count the matches by the difference of two lengths: replacing each match with `-` gives one more byte
+                // per match than removing it.
                 let mut length =
                     |new| replace(pattern, new, text).map(|text| text.as_text().map_or(0, str::len));
                 return Ok(Value::Int((length("-")? - length("")?) as i64));

@@ -79,8 +79,8 @@ fn decimals(value: f64) -> usize {
         .map_or(0, |(_, decimals)| decimals.len())
 }
 
-/// Rounds a result to `decimals` decimals. Loki computes in decimal, so that 0.1 and 0.2 make 0.3. Rounding to the
-/// decimals of the exact result has the same effect.
+/// Rounds a result to `decimals` decimal places. Loki uses decimal arithmetic, in which 0.1 + 0.2 is exactly 0.3.
+/// Rounding to the number of places that the exact result has gives the same value.
 fn rounded(value: f64, decimals: usize) -> f64 {
     format!("{value:.decimals$}").parse().unwrap_or(value)
 }

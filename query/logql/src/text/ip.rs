@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-/// The addresses of one family between two bounds.
+/// An inclusive range of IPv4 or of IPv6 addresses.
 #[derive(Debug, Clone)]
 pub(crate) struct IpRange {
     is_v4: bool,

@@ -1,4 +1,4 @@
-//! Readers of the formats that lines and the values of labels have.
+//! Parsers for the formats that occur in log lines and in label values.
 
 pub(crate) mod ip;
 pub(crate) mod json;

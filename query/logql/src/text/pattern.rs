@@ -102,7 +102,7 @@ impl Pattern {
         }
     }
 
-    /// Whether a line matches. As in Loki, each literal text is taken where it first occurs, the first one may be
+    /// Whether a line matches. As in Loki, each literal is matched at its first occurrence, the leading literal may be
     /// anywhere in the line, and no capture may be empty.
     pub(crate) fn matches(&self, line: &str) -> bool {
         let Some((_, mut rest)) = line.split_once(&self.start) else {

@@ -15,17 +15,18 @@ use crate::source::SeriesCursor;
 use crate::threads::each_on_a_thread;
 use crate::value::EvalError;
 
-/// How much work a thread gets at a time, in samples read and steps computed. This takes some milliseconds, whereas
-/// starting a thread takes some hundredths of a millisecond.
+/// How much work a thread gets at a time, in samples read and steps computed. This much work takes a few milliseconds,
+/// whereas starting a thread takes tens of microseconds.
 const WORK_PER_THREAD: usize = 200_000;
-/// With less work than this left, other threads aren't worth it.
+/// The minimum amount of remaining work for which additional threads are started.
 const WORK_FOR_THREADS: usize = 50_000;
-/// A series with less work than this is computed faster than it is passed to another thread.
+/// The minimum work per series for which additional threads are used. For a cheaper series, the handover to another
+/// thread costs more than the computation.
 const WORK_OF_SERIES: usize = 64;
 /// The work is divided into this many parts for each thread, so that no thread waits long for another.
 const PARTS_PER_THREAD: usize = 4;
 
-/// Computes columns of series, each from its cursor alone.
+/// Computes the columns of series. Each column depends only on the cursor of its series.
 pub(super) trait Worker<'q>: Send + Sized {
     /// Overwrites `out` with the column of the series with this number. Returns how many samples were read.
     fn compute(
@@ -39,19 +40,19 @@ pub(super) trait Worker<'q>: Send + Sized {
     fn another(&self) -> Self;
 }
 
-/// The columns of selected series in order, some of them computed ahead.
+/// Yields the columns of the selected series in order. Some columns are computed in advance, on other threads.
 pub(super) struct Ahead<'q, W> {
     ctx: &'q Context<'q>,
     cursors: std::vec::IntoIter<Box<dyn SeriesCursor>>,
     /// The number of the next series to compute.
     series: usize,
-    /// One for each thread.
+    /// One worker for each thread.
     workers: Vec<W>,
     /// The work that the last computed series took, in samples read plus steps computed.
     work: usize,
     /// The computed columns in reverse order, so that the next one is last.
     ready: Vec<Column<'q>>,
-    /// Used columns, which are filled again.
+    /// Consumed columns, which are kept for reuse.
     spare: Vec<Column<'q>>,
     _charge: Charge<'q>,
 }
@@ -134,7 +135,7 @@ impl<'q, W: Worker<'q>> Ahead<'q, W> {
         share(&mut self.workers, &parts);
         for part in parts {
             let part = part.into_inner().unwrap_or_else(PoisonError::into_inner);
-            // The error is that of the first series that fails, as it would be with one thread.
+            // Return the error of the first series that fails, as a single thread would.
             part.result?;
             self.ready.extend(part.columns);
         }

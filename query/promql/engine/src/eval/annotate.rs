@@ -44,7 +44,7 @@ pub(super) fn possible_non_counter(ctx: &Context<'_>, name: &str, span: Span) {
     }
 }
 
-/// Adds an info that `call` should be given a rate, if `name` ends like the name of a counter.
+/// Adds an info that the argument of `call` should be a rate, if `name` has the suffix of a counter.
 pub(super) fn possible_counter(ctx: &Context<'_>, call: &Call, name: &str) {
     if COUNTER_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
         let function = call.func.name;
@@ -59,7 +59,7 @@ pub(super) fn possible_counter(ctx: &Context<'_>, call: &Call, name: &str) {
 /// The description of native histograms in the info of [`left_out`].
 pub(super) const HISTOGRAMS: &str = "native histograms; apply histogram_quantile or histogram_count first";
 
-/// Adds an info about the input that a function has no result for.
+/// Adds an info that a function has skipped some of its input, which `what` describes.
 pub(super) fn left_out(ctx: &Context<'_>, call: &Call, what: &str) {
     ctx.info(format!("{} has no result for {what}", call.func.name), call.span);
 }

@@ -29,7 +29,7 @@ pub(super) fn runs_in(word: usize, mut mask: u64) -> impl Iterator<Item = Range<
     std::iter::from_fn(move || {
         let bit = (mask != 0).then(|| mask.trailing_zeros())?;
         let length = (mask >> bit).trailing_ones() as usize;
-        // The carry clears the lowest run.
+        // Adding the run's lowest bit carries through the run, which clears it.
         mask &= mask.wrapping_add(1 << bit);
         let first = word * 64 + bit as usize;
         Some(first..first + length)
@@ -42,7 +42,7 @@ pub(super) fn mask_of(steps: &Range<usize>) -> u64 {
     u64::MAX >> (64 - steps.len()) << (steps.start % 64)
 }
 
-/// Whether the mask of a step's word has that step.
+/// Whether `step` is set in `mask`, which must be the word that contains the step.
 #[inline]
 pub(super) fn has_step(mask: u64, step: usize) -> bool {
     mask >> (step % 64) & 1 == 1

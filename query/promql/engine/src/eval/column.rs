@@ -24,7 +24,7 @@ impl Cell {
     }
 }
 
-/// Returns how many samples a histogram counts as towards the limit. That is the number of floats that would take the
+/// Returns how many samples a histogram counts as, for the limit on samples: the number of floats that would take the
 /// same memory.
 pub(super) fn samples_of(histogram: &Histogram) -> usize {
     histogram.memory_bytes().div_ceil(2 * size_of::<f64>())
@@ -35,7 +35,7 @@ pub(super) fn samples_of(histogram: &Histogram) -> usize {
 pub(super) struct HistogramSlots(Sparse<Option<Arc<Histogram>>>);
 
 impl HistogramSlots {
-    /// Whether there never was a histogram.
+    /// Whether no histogram has ever been stored here.
     #[inline]
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()

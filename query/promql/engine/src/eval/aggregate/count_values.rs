@@ -23,7 +23,7 @@ pub(super) fn evaluate<'q>(
     grid: Grid,
 ) -> Result<Vector<'q>, EvalError> {
     let label = label_name(expr)?;
-    // The label of the value is part of the group.
+    // Also group by the label that holds the value.
     let grouping = match &expr.grouping {
         Grouping::By(names) => Grouping::By(names.iter().cloned().chain([label.to_owned()]).collect()),
         without => without.clone(),
@@ -69,7 +69,7 @@ pub(super) fn evaluate<'q>(
 /// The groups found so far, and how many samples each has.
 struct Groups<'q> {
     ctx: &'q Context<'q>,
-    /// The charge for the memory of the labels.
+    /// Accounts for the memory of the labels.
     charge: Charge<'q>,
     index: HashMap<Labels, usize>,
     labels: Vec<Labels>,

@@ -226,7 +226,7 @@ impl Fold for Deviation {
     }
 }
 
-/// Begins an aggregation. No series is read before the first group is asked for. `span` is the position of the
+/// Begins an aggregation. No series is read until the first group is requested. `span` is the position of the
 /// aggregated vector in the query.
 pub(super) fn evaluate<'q, F: Fold + 'q>(
     ctx: &'q Context<'q>,
@@ -296,7 +296,8 @@ impl<'q, F: Fold> Group<'q, F> {
         self.states.account_as_samples(&mut self.charge)
     }
 
-    /// Whether the result loses the metric's name, type and unit. The last step at which there is a result decides.
+    /// Whether the result loses the metric's name, type and unit. This is decided by `last`, the last step at which the
+    /// group has a result.
     pub(super) fn loses_metadata(&self, last: Option<usize>) -> bool {
         last.is_some_and(|last| self.nameless.get(last).is_some())
     }
@@ -341,7 +342,7 @@ impl<'q, F: Fold> Group<'q, F> {
         Ok(())
     }
 
-    /// Puts the results into a column without samples.
+    /// Writes the results to `out`, which must be empty.
     fn finish(mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         self.states.for_each_run(|run, states| {
             for (result, state) in out.add_run(run).iter_mut().zip(states) {

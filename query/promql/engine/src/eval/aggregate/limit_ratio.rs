@@ -1,4 +1,4 @@
-//! `limit_ratio(r, vector)`: a share of the series, the same ones every time.
+//! `limit_ratio(r, vector)`: selects a deterministic fraction of the series.
 
 use quorate_series::Labels;
 use xxhash_rust::xxh64::xxh64;
@@ -76,7 +76,8 @@ fn is_taken(offset: f64, ratio: f64) -> bool {
     }
 }
 
-/// Maps a label set to a position in [0, 1], by xxHash64 over each name and value with its length before it.
+/// Maps a label set to a position in [0, 1]. The position is the xxHash64 of all names and values, each prefixed with
+/// its length.
 fn offset(labels: &Labels) -> f64 {
     let mut bytes = Vec::with_capacity(labels.as_bytes().len());
     for (name, value) in labels.iter() {

@@ -114,13 +114,14 @@ impl<'q> Grouped<'q> {
         let mut group_of: Vec<usize> = Vec::with_capacity(vector.labels.len());
         let is_one = matches!(grouping, Grouping::By(names) if names.is_empty());
         for (series, labels) in vector.labels.iter().enumerate() {
-            // A source may omit the labels that aren't grouped by. Adjacent series then often have equal labels.
+            // Reuse the previous series' group if the labels are equal. That is common, because a source may omit the
+            // labels that aren't grouped by.
             if series > 0 && (is_one || *labels == vector.labels[series - 1]) {
                 group_of.push(group_of[series - 1]);
                 continue;
             }
             let key = group_labels(labels, grouping);
-            // The series of a group are usually adjacent.
+            // Try the previous series' group first, because the series of a group are usually adjacent.
             let last = group_of.last().copied().filter(|last| groups[*last] == key);
             group_of.push(last.unwrap_or_else(|| {
                 *index.entry(key).or_insert_with_key(|key| {

@@ -19,7 +19,7 @@ use crate::eval::vector::{Mapped, Vector};
 use crate::part::PartSeries;
 use crate::value::EvalError;
 
-/// The most numbers that a state has.
+/// The maximum count of numbers in one state.
 const MAX_NUMBERS: usize = 3;
 
 /// A fold whose states can be merged, and sent as numbers.
@@ -166,7 +166,7 @@ fn fold_as<'q, F: Additive>(
     for (labels, group) in labels.into_iter().zip(groups) {
         let mut series = PartSeries {
             labels,
-            // All series of a part go through the same functions, so this is the same at all steps.
+            // All series of a part go through the same functions, so this flag is the same at every step.
             loses_metadata: group.loses_metadata(group.states.last()),
             columns: vec![Vec::new(); F::NUMBERS],
             ..PartSeries::default()

@@ -20,7 +20,7 @@ pub(super) fn evaluate<'q>(
     span: Span,
     vector_span: Span,
 ) -> Result<Vector<'q>, EvalError> {
-    // Of the invalid values of φ, only NaN, the largest and the smallest get a warning.
+    // If φ has several invalid values over the steps, only NaN, the largest value and the smallest value get a warning.
     let (smallest, largest) = phi.extremes();
     if phi.has_nan() {
         annotate::invalid_quantile(ctx, f64::NAN, span);

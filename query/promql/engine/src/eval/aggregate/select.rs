@@ -247,10 +247,10 @@ fn by_series<'q>(
 }
 
 struct Selection<'q> {
-    /// (series, step, value), sorted.
+    /// The selected samples as sorted tuples of series, step and value.
     samples: Vec<(usize, usize, f64)>,
     histograms: Histograms,
-    /// For each of all series, whether it loses the metric's name, type and unit.
+    /// For each input series, whether it loses the metric's name, type and unit.
     nameless: Vec<bool>,
     next: usize,
     _charge: Charge<'q>,

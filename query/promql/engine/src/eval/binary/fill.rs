@@ -1,6 +1,8 @@
-//! Arithmetic and comparisons with `fill`, `fill_left` or `fill_right`: what one side lacks at a step is filled in.
-//! Joins with very many pairs of series, few of which have samples at the same step, are evaluated in the same way,
-//! with nothing to fill in.
+//! Arithmetic and comparisons with `fill`, `fill_left` or `fill_right`. If one side has no sample at a step, the fill
+//! value is used instead.
+//!
+//! This module also evaluates joins without fill values, if they have very many pairs of series and few of the pairs
+//! have samples at the same step.
 
 use std::collections::HashMap;
 
@@ -106,7 +108,7 @@ pub(super) fn evaluate<'q>(
 }
 
 /// The match groups of both sides. The groups of the "one" side come first. For each group, this records the steps at
-/// which a sample of its "many" series was paired, with a sample of the "one" side or with a fill value.
+/// which one of its "many" samples found a partner: either a sample of the "one" side or a fill value.
 struct Groups<'q> {
     met: Vec<SparseSet>,
     of_many_alone: HashMap<Labels, usize>,

@@ -64,7 +64,8 @@ pub(super) fn evaluate<'q>(
         charge,
     };
     if labels.is_empty() {
-        // No column will be read, but a side that isn't unique is still an error.
+        // The result is empty, so nobody will read a column. Read both sides anyway, because duplicate matches are
+        // still an error.
         join.take_until(join.group_of.len(), &mut Column::new(&ctx.memory, grid.count)?)?;
         return Ok(Vector::empty(&ctx.memory));
     }
@@ -208,7 +209,8 @@ struct Join<'q> {
     /// For each "many" series, its group, if it has a match.
     group_of: Vec<Option<usize>>,
     pairs: Pairs<'q>,
-    /// The steps at which a group was matched, for groups that several series could match although only one may.
+    /// The steps at which each group was matched. This is tracked only in one-to-one matching, for groups that several
+    /// series could match.
     matched: HashMap<usize, SparseSet>,
     /// The outputs that a pair has added to, and that `next` hasn't returned yet.
     pending: HashMap<usize, Output<'q>>,
@@ -224,7 +226,7 @@ struct Scratch<'q> {
     many: Column<'q>,
     /// The "one" side at the steps of `many`.
     one: Column<'q>,
-    /// The result of the two columns, if it belongs to an output that isn't asked for yet.
+    /// The result of the pair, if it belongs to an output that hasn't been requested yet.
     result: Column<'q>,
 }
 
@@ -248,7 +250,8 @@ impl<'q> Columns<'q> for Join<'q> {
         self.take_until(last + 1, out)?;
         self.complete(out)?;
         if self.next_output == self.pairs.labels.len() {
-            // The series after the last one with a match add nothing, but reading them may reveal an error.
+            // The series after the last matching one add nothing to the result. Read them anyway, because they may
+            // cause an error.
             self.take_until(self.group_of.len(), out)?;
             self.scratch = None;
         }
@@ -273,7 +276,7 @@ impl<'q> Join<'q> {
         Ok(())
     }
 
-    /// Adds the samples that the next output received before it was read.
+    /// Completes the next output, by adding to `out` the samples that were buffered for it before it was requested.
     #[inline(never)]
     fn complete(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         let earlier = self
@@ -389,7 +392,7 @@ fn apply(
 
 /// A result that may get samples of several pairs.
 struct Output<'q> {
-    /// The samples that the output received before it was read.
+    /// The samples that were computed for the output before it was requested.
     samples: Option<Packed<'q>>,
     /// The group of the first pair. The other pairs usually belong to it too.
     began_by: usize,

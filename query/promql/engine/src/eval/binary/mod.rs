@@ -26,8 +26,8 @@ use crate::value::EvalError;
 /// A join that exceeds both this many pairs and [`MAX_PAIRS_PER_SERIES`] is evaluated by `fill`, which reads the
 /// samples first.
 ///
-/// Before [`join`] reads samples, it builds labels for each pair of a "many" series and a variant (see `OneSide`) that
-/// it matches. That is wasteful for short-lived series, because most of their pairs never overlap in time.
+/// [`join`] instead builds the labels of every matching pair of a "many" series and a variant (see `OneSide`) before it
+/// reads any samples. That is wasteful for short-lived series, because most of their pairs never overlap in time.
 const MAX_PAIRS: usize = 100_000;
 /// See [`MAX_PAIRS`].
 const MAX_PAIRS_PER_SERIES: usize = 4;

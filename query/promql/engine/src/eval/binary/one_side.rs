@@ -115,7 +115,7 @@ impl<'q> OneSide<'q> {
         Some((variant, self.columns[variant].cell(step)?))
     }
 
-    /// The most variants that a group has.
+    /// Returns the largest number of variants in any group.
     pub(super) fn max_variants(&self) -> usize {
         self.variants_of.iter().map(Vec::len).max().unwrap_or(0)
     }
@@ -124,7 +124,7 @@ impl<'q> OneSide<'q> {
         self.variants_of.len()
     }
 
-    /// Reads all samples, if that wasn't done.
+    /// Reads all samples, unless they have been read already.
     pub(super) fn read(&mut self, steps: usize) -> Result<(), EvalError> {
         let Some(mut unread) = self.unread.take() else {
             return Ok(());
@@ -151,7 +151,7 @@ impl<'q> OneSide<'q> {
                 let owner = std::mem::replace(slot, series);
                 if is_owned {
                     // The conflict is an error only if the other side has a sample on some shard. Only the querying
-                    // node can know that.
+                    // node can know that, so give up the push-down.
                     if self.ctx.is_partial {
                         return Err(gather());
                     }

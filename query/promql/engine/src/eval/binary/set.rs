@@ -25,7 +25,8 @@ pub(super) fn evaluate<'q>(
     let (lhs_labels, lhs) = ctx.vector(&expr.lhs, grid)?.split();
     let (rhs_labels, mut rhs) = ctx.vector(&expr.rhs, grid)?.split();
     if lhs_labels.is_empty() && expr.op != BinaryOp::Or {
-        // No column will be read, but an error on the right side must still be reported.
+        // The result is empty, so nobody will read a column. Read the right side anyway, because its errors must still
+        // be reported.
         let mut scratch = Column::new(&ctx.memory, grid.count)?;
         for _ in &rhs_labels {
             rhs.next(&mut scratch)?;
