@@ -59,7 +59,7 @@ pub const ERROR_CODE_HEADER: &str = "quorate-error";
 /// Metadata key with the milliseconds to wait before a retry on a failed call.
 pub const RETRY_AFTER_MS_HEADER: &str = "quorate-retry-after-ms";
 
-/// The weight of a source (Kafka or a discovery provider) in a node's count of failing sources, if the node has never
-/// read anything from that source. A provider whose targets are merely stale has the weight 1, because old targets are
-/// better than none.
+/// The weight of a source (Kafka or a discovery provider) in a node's count of failing sources, if the node has read
+/// nothing from that source. A provider whose targets are merely stale has the weight 1, because old targets are better
+/// than none.
 pub const UNREAD_SOURCE_WEIGHT: u32 = 1_000;

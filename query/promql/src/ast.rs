@@ -1,10 +1,10 @@
 //! The PromQL syntax tree.
 //!
-//! Every node knows the bytes of the query it came from, so that errors and annotations can point at them.
+//! Every node records its byte range in the query, so that errors and annotations can point at it.
 //!
-//! The parser limits the nesting of parentheses, calls and brackets (see `parse::MAX_NESTING`), but a chain `a + a + …`
-//! is a left-deep tree as high as the query is long. Dropping, cloning, comparing and printing walk such a chain
-//! without recursion. Any other walker that recurses into `BinaryExpr::lhs` must first refuse trees whose
+//! The parser limits the nesting of parentheses, calls and brackets (see `parse::MAX_NESTING`). But a chain `a + a + …`
+//! is a left-deep tree, whose height grows with the length of the query. Dropping, cloning, comparing and printing walk
+//! such a chain without recursion. Any other walker that recurses into `BinaryExpr::lhs` must first refuse trees whose
 //! [`Expr::height`] is more than its stack allows.
 
 mod aggregate;
@@ -41,7 +41,8 @@ impl Span {
         }
     }
 
-    /// Prometheus's `line:column`, both counted from 1, the column in bytes, of the span's start in `query`.
+    /// Returns the line and the column at which the span starts in `query`. As in Prometheus, both are counted from 1,
+    /// and the column is in bytes.
     pub fn line_column(self, query: &str) -> (usize, usize) {
         let at = (self.start as usize).min(query.len());
         let before = &query.as_bytes()[..at];
@@ -155,7 +156,7 @@ impl StringLiteral {
 pub enum DurationValue {
     /// Known when parsed, in milliseconds. Ranges and steps are above zero, offsets may be negative.
     Millis(i64),
-    /// Depends on the evaluation (`step()`, `range()`) or was written as arithmetic: see
+    /// A duration that depends on the evaluation (`step()`, `range()`), or that was written as arithmetic. See
     /// [`DurationExpr::resolve_ms`].
     Expr(Box<DurationExpr>),
 }
@@ -259,9 +260,9 @@ pub enum At {
 /// Selects series and, for each, its latest sample.
 #[derive(Clone, PartialEq, Debug)]
 pub struct VectorSelector {
-    /// The metric name, if it was written before the braces. `matchers` holds it too.
+    /// The metric name, if it was written before the braces. `matchers` also has a matcher for it.
     pub name: Option<String>,
-    /// Every matcher, the one on `__name__` last if it came from `name`.
+    /// All matchers. If `name` is set, its matcher on `__name__` comes last.
     pub matchers: Vec<Matcher>,
     /// The `offset`, which is how far to look into the past. `None` if it isn't written.
     pub offset: Option<DurationValue>,
@@ -320,7 +321,7 @@ pub struct Subquery {
     pub span: Span,
 }
 
-/// A call of a function; the number and the types of the arguments are right.
+/// A call of a function. The number and the types of its arguments have been checked.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Call {
     /// The function.
@@ -430,7 +431,7 @@ impl Expr {
         }
     }
 
-    /// The operands, from left to right, to change them.
+    /// Returns mutable references to the operands, from left to right.
     pub fn children_mut(&mut self) -> Vec<&mut Expr> {
         match self {
             Expr::Number(_) | Expr::String(_) | Expr::VectorSelector(_) | Expr::MatrixSelector(_) => {
@@ -461,7 +462,8 @@ impl Expr {
         })
     }
 
-    /// Every selector as it is written. What an evaluation reads may be more: see [`Expr::reads`].
+    /// Returns every selector that is written in the expression. An evaluation may read more series than these select:
+    /// see [`Expr::reads`].
     pub fn selectors(&self) -> impl Iterator<Item = &VectorSelector> {
         self.descendants().filter_map(|expr| match expr {
             Expr::VectorSelector(selector) => Some(selector.as_ref()),
@@ -470,8 +472,9 @@ impl Expr {
         })
     }
 
-    /// Returns what an evaluation may read. Each series that it reads passes all matchers of one of these sets. An
-    /// empty set stands for any series, because `info` looks up series that no selector names.
+    /// Returns sets of matchers that cover everything an evaluation may read: each series that it reads passes all
+    /// matchers of at least one set. An empty set stands for any series. That is needed because `info` looks up series
+    /// that no selector names.
     pub fn reads(&self) -> Vec<&[Matcher]> {
         let looks_up = |expr: &Expr| matches!(expr, Expr::Call(call) if call.func.facts.selectors == SelectorUse::LookUp);
         if self.descendants().any(looks_up) {
@@ -493,7 +496,7 @@ impl Expr {
         highest
     }
 
-    /// The expression within any number of parentheses.
+    /// Returns the expression without any enclosing parentheses.
     pub fn without_parens(&self) -> &Expr {
         let mut expr = self;
         while let Expr::Paren(node) = expr {

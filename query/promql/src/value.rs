@@ -18,20 +18,21 @@ pub struct EvalOptions<'a> {
     pub lookback_ms: i64,
     /// Distance of a subquery's evaluations if the query names none, milliseconds.
     pub default_subquery_step_ms: i64,
-    /// The most samples held in memory at once.
+    /// The maximum number of samples in memory at once.
     pub max_samples: u64,
-    /// The most bytes of samples, labels and state held in memory at once.
+    /// The maximum number of bytes of samples, labels and state in memory at once.
     pub max_memory_bytes: u64,
     /// Drop metric names from the final result instead of from the results of functions and operators.
     pub delayed_name_removal: bool,
     /// Lets `rate` and similar functions use start timestamps, and `start_timestamp` return them, where they are known.
     pub use_start_timestamps: bool,
-    /// Aggregate series one by one in the order of their labels, so that the last bits depend neither on where they are
-    /// stored nor on the other steps. A query that compares series with their past always aggregates in this way.
+    /// Whether series are aggregated one by one in the order of their labels. The last bits of a result then depend
+    /// neither on where the series are stored nor on the other steps. A query that compares series with their past
+    /// always aggregates in this way.
     pub fixed_order: bool,
-    /// The most steps of the query and of each subquery in it.
+    /// The maximum number of steps of the query, and of each subquery in it.
     pub max_steps: u64,
-    /// The most threads that compute columns of series at a time; results don't depend on it.
+    /// The maximum number of threads that compute columns of series at a time. Results don't depend on it.
     pub threads: usize,
     /// Called every few thousand samples; `Some` ends the evaluation with [`EvalError::Aborted`].
     pub abort: &'a (dyn Fn() -> Option<Abort> + Sync),
@@ -102,7 +103,7 @@ impl LimitKind {
         }
     }
 
-    /// Returns the message for a query that exceeds the limit, in Prometheus's words where it has some.
+    /// Returns the message for a query that exceeds the limit. If Prometheus has such a message, it is the same.
     fn reason(self) -> &'static str {
         match self {
             LimitKind::Samples => {
@@ -194,7 +195,7 @@ impl Annotation {
         &self.message
     }
 
-    /// The text with ` (line:column)` of the part of `query` it is about.
+    /// Returns the text, followed by ` (line:column)` for the position in `query` that the annotation refers to.
     pub fn render(&self, query: &str) -> String {
         let mut text = self.message.clone();
         if self.occurrences > 1 {
@@ -290,9 +291,9 @@ pub struct EvalStats {
     pub samples_read: u64,
     /// Series read from the source.
     pub series_read: u64,
-    /// The most bytes held at once.
+    /// The peak number of bytes in memory.
     pub peak_memory_bytes: u64,
-    /// The most samples held at once.
+    /// The peak number of samples in memory.
     pub peak_samples: u64,
     /// Whether native histograms were among the samples.
     pub read_histograms: bool,

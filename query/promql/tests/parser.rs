@@ -16,7 +16,7 @@ fn refused(query: &str, expected: &str) {
     }
 }
 
-/// Query and canonical text, which reads back as itself.
+/// Each case is a query and its canonical text. Parsing and printing the canonical text must reproduce it.
 #[test]
 fn canonical_text() {
     let cases = [

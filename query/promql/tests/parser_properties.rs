@@ -212,8 +212,8 @@ proptest! {
     }
 }
 
-/// Returns how long this thread has run so far. It uses the scheduler's count where there is one, because other
-/// processes don't add to that.
+/// Returns how long this thread has run so far. It uses the scheduler's CPU time if that is available, because that
+/// time doesn't grow while other processes run.
 fn time_spent() -> Duration {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
     let scheduled = std::fs::read_to_string("/proc/thread-self/schedstat").ok();
@@ -221,8 +221,9 @@ fn time_spent() -> Duration {
     nanos.map_or_else(|| START.elapsed(), Duration::from_nanos)
 }
 
-/// Parsing the same number of terms in chains that are sixteen times as long takes about as long. The bound of six
-/// times leaves room for the cost of memory, but not for quadratic growth, which would take sixteen times as long.
+/// Checks that parsing is linear: the same number of terms must take about the same time if the chains are sixteen
+/// times as long. The test allows a factor of six, which leaves room for the cost of memory. Quadratic growth would
+/// give a factor of sixteen.
 #[test]
 fn time_grows_with_the_length_of_a_chain() {
     const TERMS: usize = 128_000;

@@ -75,10 +75,10 @@ pub enum QueryError {
     Limit {
         /// What is counted.
         what: &'static str,
-        /// The most that is allowed.
+        /// The maximum that is allowed.
         limit: usize,
     },
-    /// A deletion was given a query that does more than test what is stored with each span.
+    /// The query can't be used for a deletion, because it does more than test the stored fields of single spans.
     #[error("this query can't select the spans to delete: {reason}")]
     NotASpanFilter {
         /// Why the query can't be used for a deletion.

@@ -23,8 +23,8 @@ pub(crate) struct Set {
     pub(crate) attributes: Vec<Attribute>,
 }
 
-/// A span, and optionally one of its events or links. If no event or link is set, a property is read from the first one
-/// that has a value for it.
+/// A span, and optionally one of its events or links. If no event or link is set, a property of events or links is read
+/// from the first event or link that has it.
 #[derive(Clone, Copy)]
 pub(crate) struct SpanItem {
     span: usize,
@@ -392,7 +392,7 @@ fn integer(number: impl TryInto<i64>) -> Value {
 
 fn union(lists: impl IntoIterator<Item = Vec<usize>>) -> Vec<usize> {
     let mut spans: Vec<usize> = lists.into_iter().flatten().collect();
-    // The stable sort merges lists that are sorted already in linear time.
+    // The stable sort takes linear time to merge lists that are already sorted.
     spans.sort();
     spans.dedup();
     spans

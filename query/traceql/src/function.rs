@@ -13,7 +13,7 @@ pub(crate) struct MetricsProgram {
     pub(crate) name: Text,
     /// What the function aggregates, unless it counts spans.
     pub(crate) operand: Option<Property>,
-    /// The properties that tell series apart, with the names of their labels.
+    /// The properties by which series are grouped, with the names of their labels.
     pub(crate) by: Vec<(Text, Property)>,
     pub(crate) sample_filters: Vec<SampleFilter>,
     /// The hint `exemplars`.
@@ -50,7 +50,7 @@ pub(crate) struct Compare {
     pub(crate) top: usize,
 }
 
-/// An operation after the function, which keeps some of the samples of each step.
+/// An operation that follows the metrics function, and keeps only some of the samples of each step.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum SampleFilter {
     Top(usize),

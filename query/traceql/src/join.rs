@@ -1,4 +1,5 @@
-//! Makes conditions on events that are joined by `&&` apply to the same event, and likewise for links.
+//! Rewrites conditions so that tests of events that are joined by `&&` must hold for the same event. The same is done
+//! for links.
 
 use quorate_attribute::Test;
 use quorate_span::{Field, Scope};
@@ -11,8 +12,8 @@ use crate::property::{Derived, Property, item_scope};
 enum Items {
     None,
     Only(Scope),
-    /// Both events and links, or items that the condition iterates over by itself. Such a condition is not repeated for
-    /// each item, because the nested loops would take too long.
+    /// The condition depends on both events and links, or it already iterates over items itself. It isn't evaluated
+    /// once per item, because the nested loops would take too long.
     Several,
 }
 
@@ -56,8 +57,9 @@ impl Items {
     }
 }
 
-/// Wraps the smallest subconditions that must hold for the same event or link in [`Condition::OneItem`]. The rest is
-/// then tested once per span, and a single test keeps a form that the store can evaluate.
+/// Wraps in [`Condition::OneItem`] the smallest subconditions that must hold for the same event or link. Keeping them
+/// small means that the rest is tested only once per span, and that a single test keeps a form that the store can
+/// evaluate.
 pub(crate) fn joined(condition: Condition) -> Condition {
     match (Items::of(&condition), condition) {
         (Items::None, condition) => condition,

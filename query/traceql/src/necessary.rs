@@ -20,7 +20,7 @@ pub(crate) fn of_first_stage(stage: &Stage) -> Filter {
     }
 }
 
-/// The filter that matches the same spans, or why there is none.
+/// Returns the filter that matches exactly the same spans as the condition, or the reason why no filter can.
 pub(crate) fn exact(condition: &Condition) -> Result<Filter, &'static str> {
     let each = |conditions: &[Condition]| conditions.iter().map(exact).collect::<Result<Vec<_>, _>>();
     match condition {
@@ -44,7 +44,7 @@ pub(crate) fn exact(condition: &Condition) -> Result<Filter, &'static str> {
     }
 }
 
-/// What is known if a stage returns any span.
+/// Necessary conditions that hold whenever a stage returns at least one span.
 pub(crate) struct Bounds {
     /// Each span that the stage returns matches this filter.
     pub(crate) each: Filter,
@@ -81,7 +81,7 @@ pub(crate) fn bounds(stage: &Stage) -> Bounds {
         Stage::Having(_, aggregate, comparison, value) => {
             let some = match aggregate {
                 Aggregate::Count => Filter::EVERY_RECORD,
-                // The least and the greatest value are values of a span.
+                // A minimum or a maximum is the value of some span, so that span must pass the comparison itself.
                 Aggregate::Min(expression) | Aggregate::Max(expression) => {
                     passing(expression, &Test::Compare(*comparison, value.clone()))
                 }
@@ -99,7 +99,8 @@ fn of_pipeline(stages: &[Stage]) -> Bounds {
     for stage in stages {
         let next = bounds(stage);
         some.push(match stage {
-            // The span that gives an aggregate its value has passed the earlier stages.
+            // The span that gives an aggregate its value has passed the earlier stages, so it matches their filters
+            // too.
             Stage::Having(..) => Filter::all(each.iter().cloned().chain([next.some])),
             _ => next.some,
         });
@@ -110,7 +111,8 @@ fn of_pipeline(stages: &[Stage]) -> Bounds {
     Bounds { each, some }
 }
 
-/// Returns a filter that some span of a trace matches if the condition holds for any span of that trace.
+/// Returns a necessary condition on a trace: if `condition` holds for any span of the trace, at least one of its spans
+/// matches the returned filter.
 fn of_trace(condition: &Condition) -> Filter {
     let whole = [Subject::Span, Subject::Root].map(|subject| of_span(condition, subject));
     match condition {
@@ -204,7 +206,7 @@ fn rarest(filters: impl IntoIterator<Item = Filter>) -> Filter {
     rarest.map_or(Filter::EVERY_RECORD, |(_, filter)| filter)
 }
 
-/// A guess at the share of spans that match. It looks at no data, so that all nodes choose alike.
+/// Guesses the fraction of spans that match. The guess uses no data, so that all nodes choose the same filter.
 fn share(filter: &Filter) -> f64 {
     match filter {
         Filter::All(filters) => filters.iter().map(share).product(),

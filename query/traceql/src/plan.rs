@@ -18,7 +18,7 @@ pub struct Plan {
     filter: Filter,
     /// A filter that matches the spans that the query returns. `None` if it would be the same as `filter`.
     pub(crate) returned: Option<Filter>,
-    /// Whether each trace that the filter finds matches.
+    /// Whether every trace that the filter finds is certain to match the query.
     pub(crate) is_exact: bool,
     pub(crate) screen: Screen,
 }
@@ -66,8 +66,8 @@ impl Plan {
     }
 
     /// Whether the query has to be evaluated on the traces that the store finds. Jaeger's search normally only
-    /// summarizes them. With a maximum duration it needs evaluation, because the store also matches early copies of a
-    /// span, which were sent before the span ended.
+    /// summarizes them. But a search with a maximum duration needs evaluation, because the store also matches early
+    /// copies of a span, which were sent before the span ended.
     pub(crate) fn needs_evaluation(&self, search: &Search) -> bool {
         let is_plain = matches!(&search.query, Query::Simple(query) if query.max_duration_ns.is_none());
         !(self.is_exact && search.spans_per_set == 0 && is_plain)

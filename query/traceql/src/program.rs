@@ -62,11 +62,11 @@ impl Relation {
 /// Which spans a structural operator returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// The related ones on the right.
+    /// The spans on the right that are related to a span on the left.
     Plain,
-    /// The others on the right.
+    /// The spans on the right that aren't related to any span on the left.
     Negated,
-    /// The related ones on both sides.
+    /// The related spans of both sides.
     Union,
 }
 
@@ -163,7 +163,7 @@ impl Condition {
     }
 
     /// Returns the opposite condition. It avoids [`Condition::Not`] where it can, because the store's index can't look
-    /// that up.
+    /// up a negation.
     pub(crate) fn negated(self) -> Condition {
         let each = |conditions: Vec<Condition>| conditions.into_iter().map(Condition::negated).collect();
         match self {
@@ -191,8 +191,8 @@ impl From<Filter> for Condition {
     }
 }
 
-/// Returns the test that passes exactly when `test` fails. Few fields have such a test, because both would fail if the
-/// value is missing or has another type.
+/// Returns the test that passes exactly when `test` fails. That exists only for the few fields that always have a value
+/// of a known type. For other fields, both a test and its opposite fail if the value is missing or has another type.
 fn opposite(field: &Field, test: &Test) -> Option<Test> {
     if !has_one_value(field) {
         return None;

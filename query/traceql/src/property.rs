@@ -52,14 +52,14 @@ pub(crate) enum Derived {
 /// An attribute or an intrinsic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Property {
-    /// The first of these fields that a span has.
+    /// A stored property. Its value comes from the first of these fields that a span has.
     Stored(Vec<Field>),
     Derived(Derived),
 }
 
 impl Property {
-    /// Returns the property for an attribute. Without a scope, it is the attribute of the span, or else that of the
-    /// resource.
+    /// Returns the property for an attribute. Without a scope, it is the span's attribute, or the resource's attribute
+    /// if the span has none.
     pub(crate) fn attribute(scope: Option<Scope>, key: &Text) -> Property {
         let field = |scope| match scope {
             Scope::Resource if &**key == SERVICE_NAME => Field::Service,
@@ -121,8 +121,8 @@ impl Property {
         }
     }
 
-    /// Returns the property's key among the attributes of a matched span, as in Tempo. Returns `None` if a result shows
-    /// the property anyway.
+    /// Returns the property's key among the attributes of a matched span, as in Tempo. Returns `None` if every result
+    /// already shows the property in a field of its own.
     pub(crate) fn key(&self) -> Option<&str> {
         Some(match self {
             Property::Stored(fields) => match fields.first()? {
@@ -151,7 +151,7 @@ impl Property {
     }
 }
 
-/// [`Scope::Event`] or [`Scope::Link`], if each event or link has a value of its own.
+/// Returns [`Scope::Event`] or [`Scope::Link`] if the field belongs to events or to links, and `None` otherwise.
 pub(crate) fn item_scope(field: &Field) -> Option<Scope> {
     match field {
         Field::EventName | Field::Attribute(Scope::Event, _) => Some(Scope::Event),

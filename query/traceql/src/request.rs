@@ -1,4 +1,4 @@
-//! What a search asks for. Nodes send it to each other.
+//! The request of a search, which nodes also send to each other.
 
 use quorate_attribute::Window;
 use serde::{Deserialize, Serialize};
@@ -8,14 +8,15 @@ use serde::{Deserialize, Serialize};
 pub struct Search {
     /// The condition on the traces.
     pub query: Query,
-    /// The time window. TraceQL finds the traces that overlap it, and a simple search those with a matching span that
-    /// starts within it.
+    /// The time window. TraceQL finds the traces that overlap the window. A simple search finds the traces with a
+    /// matching span that starts within the window.
     pub window: Window,
-    /// The most traces to return. They are the newest ones.
+    /// The maximum number of traces to return. The newest ones are returned.
     pub limit: usize,
-    /// The most spans to return of each span set.
+    /// The maximum number of spans to return for each span set.
     pub spans_per_set: usize,
-    /// Whether the caller reads nothing of a summary but the id. Then a trace is read only if the query needs it.
+    /// Whether the caller uses only the trace ids of the summaries. If so, a trace is read only if that is needed to
+    /// evaluate the query.
     pub wants_only_ids: bool,
 }
 
@@ -35,7 +36,8 @@ pub struct SimpleQuery {
     pub service: Option<String>,
     /// The span's name.
     pub operation: Option<String>,
-    /// Attributes of any scope, with values as text. `error` stands for the status as well.
+    /// The attributes that the span must have, in any scope, with their values as text. The key `error` also matches
+    /// the span's status.
     pub tags: Vec<(String, String)>,
     /// The shortest duration, included.
     pub min_duration_ns: Option<u64>,

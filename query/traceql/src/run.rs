@@ -19,7 +19,7 @@ use crate::request::{Query, Search};
 use crate::source::{Source, within_reach};
 use crate::summary::{Found, MatchedSpan, SearchResult, ServiceSummary, SpanSet, TraceSummary};
 
-/// Each time that a batch of traces has not filled the result, the next batch is this many times larger.
+/// The factor by which the next batch of traces grows, each time that a batch has not filled the result.
 const GROWTH: usize = 8;
 
 /// Finds the newest traces that match. `plan` must be the plan of `search.query`.
@@ -178,7 +178,8 @@ impl<S: Source> Run<'_, S> {
         let truncated = self.result.truncated_traces;
         let found = self.found.len();
         let walked = self.walk(Some(returned), window, MAX_LONG_TRACES);
-        // The whole window was searched with the plan's filter, so most of these traces were counted already.
+        // Count only the newly found traces as inspected, because most of the others were already counted when the
+        // window was searched with the plan's filter.
         self.reached_ns = window.start_ns;
         self.result.inspected_traces = inspected + (self.found.len() - found) as u64;
         self.result.truncated_traces = truncated;
@@ -197,7 +198,8 @@ impl<S: Source> Run<'_, S> {
         self.result.outside_reach_ns = Some(known.map_or(reach_ns, |known_ns| known_ns.min(reach_ns)));
     }
 
-    /// Like [`Run::walk`], on one side of the window. If it has to stop, it notes how far from the window it got.
+    /// Like [`Run::walk`], for a time range before or after the window. If it stops at `max_traces`, it records up to
+    /// which distance from the window the search is complete.
     fn walk_outside(
         &mut self,
         instead: Option<&Filter>,
@@ -210,8 +212,8 @@ impl<S: Source> Run<'_, S> {
         let window = self.search.window;
         let (taken, oldest_ns) = self.walk(instead, starts, max_traces)?;
         if taken == max_traces {
-            // Candidates come newest first. So if `starts` is after the window, the ones nearest to the window were
-            // missed.
+            // Candidates come newest first. So if `starts` is after the window, the missed candidates are those nearest
+            // to the window.
             let reach_ns = if starts.start_ns > window.end_ns {
                 starts.start_ns - window.end_ns - 1
             } else {
@@ -222,9 +224,8 @@ impl<S: Source> Run<'_, S> {
         Ok(taken)
     }
 
-    /// Inspects at most `max_traces` traces that have a matching span in `starts`. The filter is `instead` if that is
-    /// set, and otherwise the plan's. Returns the number of traces, and the start of the span by which the last trace
-    /// was found.
+    /// Inspects at most `max_traces` traces that have a matching span in `starts`. If `instead` is set, it replaces the
+    /// plan's filter. Returns the number of traces, and the start of the span by which the last trace was found.
     fn walk(
         &mut self,
         instead: Option<&Filter>,
@@ -317,8 +318,9 @@ impl<S: Source> Run<'_, S> {
         failure.map_or(Ok(()), |error| Err(End::Failed(error)))
     }
 
-    /// Settles the candidates whose spans need not be read: all of them if only ids are wanted and the query needs no
-    /// evaluation, and otherwise those that their outline rules out or that were found before.
+    /// Decides the state of the candidates whose spans need not be read. If only ids are wanted and the query needs no
+    /// evaluation, these are all candidates. Otherwise they are the candidates that their outline rules out, and those
+    /// that were already found.
     fn screen(&self, chunk: &mut Chunk, is_inside: bool) -> Result<(), S::Error> {
         let screen = &self.plan.screen;
         let window = self.search.window;
@@ -370,7 +372,8 @@ impl<S: Source> Run<'_, S> {
         }
         let wanted = self.search.limit - self.result.traces.len();
         let mut bytes = self.result_bytes;
-        // The index at which the search ends, because the traces that were found before it fill the result.
+        // The index of the candidate at which the search can end, because the matches before it already fill the
+        // result.
         let mut end = usize::MAX;
         self.source.traces(
             &ids,
@@ -384,8 +387,8 @@ impl<S: Source> Run<'_, S> {
                     State::Inspected
                 };
                 let time_ns = self.time_ns(chunk.candidates[index].0);
-                // A trace that an exact filter has found matches, even if the matching span is among those that the
-                // source omitted.
+                // If an exact filter has found the trace, it is certain to match, even if the source has omitted the
+                // matching span.
                 let is_certain = self.plan.is_exact && omitted > 0 && chunk.is_by_filter;
                 if index < end
                     && let Some(found) = inspect(self.search, self.plan, time_ns, spans, is_certain)
@@ -422,8 +425,9 @@ fn distances() -> impl Iterator<Item = (u64, u64)> {
 
 /// Merges results that have no trace in common, and keeps the newest `limit` traces.
 ///
-/// If a result is incomplete, all traces older than the time that it reached are left out, because newer traces may be
-/// missing. If `limit` traces are newer than that time, the merged result is complete.
+/// An incomplete result has searched back only to a certain time. All traces older than that time are left out, because
+/// traces newer than them may be missing. If at least `limit` traces are newer than that time, the merged result is
+/// complete.
 pub fn merge(results: Vec<SearchResult>, limit: usize) -> SearchResult {
     let inspected = results.iter().map(|result| result.inspected_traces);
     let inspected_traces = inspected.fold(0, u64::saturating_add);

@@ -8,7 +8,7 @@ use crate::program::{Aggregate, Condition, Expression, Form, Stage, as_float};
 use crate::property::{Derived, Property};
 use crate::source::Outline;
 
-/// Spans are counted for at most this many filters, since each takes memory for every trace.
+/// The maximum number of filters for which spans are counted. Each filter takes memory for every trace.
 const MAX_FILTERS: usize = 8;
 
 /// A condition that the outline of every matching trace meets.
@@ -96,7 +96,7 @@ impl Screen {
     }
 }
 
-/// The least count that passes a test, if the test sets one.
+/// Returns the smallest count that passes a test, or `None` if the test has no lower bound.
 fn least(test: &Test) -> Option<f64> {
     match test {
         Test::Compare(Comparison::Greater, value) => Some(as_float(value)?.floor() + 1.0),

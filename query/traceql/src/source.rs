@@ -22,16 +22,18 @@ pub struct Batch<'a, E> {
     pub ids: &'a dyn Fn(usize) -> Result<(TraceId, SpanId), E>,
 }
 
-/// Takes a batch of a scan. An error ends the scan.
+/// A callback for each batch of a scan. Returning an error ends the scan.
 pub type VisitBatch<'a, E> = dyn FnMut(&Batch<'_, E>) -> Result<(), E> + 'a;
 
-/// Takes the index of a trace among those asked for, and what [`Source::trace`] returns for it. An error ends the read.
+/// A callback for each trace. It gets the trace's index among the requested traces, and what [`Source::trace`] returns
+/// for that trace. Returning an error ends the read.
 pub type VisitTrace<'a, E> = dyn FnMut(usize, &[Span], u64) -> Result<(), E> + 'a;
 
-/// What the columns tell about a trace. Its counts may include several copies of a span.
+/// A summary of a trace that is computed from the columns, without building its spans. Its counts may include several
+/// copies of a span.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Outline<'a> {
-    /// From the first start to the last end of a span.
+    /// The time from the earliest start of a span to the latest end of a span.
     pub times: Window,
     /// An upper bound of the number of children of any span.
     pub max_children: u32,
@@ -39,15 +41,16 @@ pub struct Outline<'a> {
     pub counts: &'a [u32],
 }
 
-/// The spans that a query reads. Of the copies of a span, a source shows only the final one.
+/// The spans that a query reads. If a span was stored several times, a source returns only its final copy.
 ///
-/// The provided methods define their results by reading one trace at a time. A store replaces them with reads of its columns.
+/// The default implementations read one trace at a time, and define what the methods must return. A store overrides
+/// them with reads of its columns.
 pub trait Source {
     /// Why a read fails.
     type Error;
 
-    /// Yields each trace that has a matching span in the window, once, with the start of its newest such span. The
-    /// order is by descending (start, id). The span may be a copy that is not final.
+    /// Yields each trace that has a matching span in the window, once, with the start of its newest matching span. The
+    /// order is by descending (start, id). That span may be an early copy instead of the final one.
     fn candidates<'a>(
         &'a self,
         filter: &'a Filter,
@@ -58,7 +61,7 @@ pub trait Source {
     /// 100,000.
     fn trace(&self, id: TraceId) -> Result<(Vec<Span>, u64), Self::Error>;
 
-    /// Whether the error only says that the time has run out.
+    /// Whether the error is a timeout.
     fn is_timeout(&self, error: &Self::Error) -> bool;
 
     /// Visits each span that starts in the window and matches, once and in no order.
@@ -170,8 +173,8 @@ pub trait Source {
     }
 }
 
-/// Returns the window in which to look for the other spans of traces that were found by spans from `oldest_ns` to
-/// `newest_ns`.
+/// Returns the window in which to look for the remaining spans of some traces, given that the traces were found by
+/// spans that start between `oldest_ns` and `newest_ns`.
 pub(crate) fn within_reach(oldest_ns: u64, newest_ns: u64) -> Window {
     Window {
         start_ns: oldest_ns.saturating_sub(TRACE_REACH_NS),

@@ -1,4 +1,4 @@
-//! What a search finds. Nodes send it to each other.
+//! The results of a search, which nodes also send to each other.
 
 use quorate_attribute::{Attribute, Text};
 use quorate_span::{SpanId, TraceId};
@@ -16,9 +16,9 @@ pub struct SearchResult {
     /// Set if the search ended early, because it ran out of time or reached a limit on its traces or its result's size.
     /// Traces that had begun by this time may be missing.
     pub searched_back_to_ns: Option<u64>,
-    /// Set if the search for traces that match only by spans outside the window was cut short, as at
-    /// [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). Traces whose matching spans all start further than this from
-    /// the window may be missing.
+    /// Set if the search outside of the window was cut short, for example by
+    /// [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). The value is a distance from the window. A trace may be
+    /// missing if all its matching spans start further away than that.
     ///
     /// Format level 6 lacks this field, so nodes send it beside the result.
     #[serde(skip)]
@@ -36,7 +36,7 @@ pub struct Found {
     pub span_sets: Vec<SpanSet>,
 }
 
-/// What lists show of a trace.
+/// The summary of a trace that a list of search results shows.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct TraceSummary {
     /// The id of the trace.

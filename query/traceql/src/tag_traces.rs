@@ -13,8 +13,8 @@ use crate::{necessary, traceql};
 pub struct TagTraces(Stage);
 
 impl TagTraces {
-    /// Returns `None` if [`tag_filter`](crate::tag_filter) already matches only the right spans, so that no traces have
-    /// to be checked.
+    /// Parses a query. Returns `None` if [`tag_filter`](crate::tag_filter) already matches exactly the right spans, so
+    /// that no traces have to be checked.
     pub fn new(traceql: &str) -> Result<Option<TagTraces>, QueryError> {
         let mut stage = traceql::compile(traceql)?.stage;
         while let Stage::Pipeline(stages) = &mut stage

@@ -24,9 +24,9 @@ pub(crate) struct Node {
 
 impl<'a> Tree<'a> {
     pub(crate) fn new(spans: &'a [Span]) -> Tree<'a> {
-        // In Zipkin, a client and its server share an id. As in Tempo, the server is then the child of the client, and
-        // any other span with that parent id is a child of the server. In other cases, the first span with the id has
-        // the children.
+        // In Zipkin, a client span and its server span share an id. As in Tempo, the server span is then the child of
+        // the client span, and any other span with that parent id is a child of the server span. If spans share an id
+        // for another reason, the first of them gets the children.
         let mut ids: HashMap<_, [usize; 2]> = HashMap::with_capacity(spans.len());
         for (at, span) in spans.iter().enumerate() {
             let parents = ids.entry(span.span_id).or_insert([at; 2]);
@@ -88,7 +88,7 @@ impl<'a> Tree<'a> {
                 })
             }
             Relation::Sibling => {
-                // The children of a missing parent are siblings by their parent id.
+                // Compare parent ids too, so that spans with the same missing parent count as siblings.
                 let parent_id = move |at: usize| (self.spans[at].parent_id, nodes[at].parent);
                 let children = sorted(others.iter().map(|&other| (parent_id(other), other)));
                 Box::new(move |at| {

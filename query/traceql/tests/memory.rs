@@ -48,7 +48,7 @@ impl Source for Memory<'_> {
     }
 }
 
-/// A span of trace 1 that starts at its id. The parent 0 stands for none.
+/// Returns a span of trace 1 whose start time equals its id. A `parent` of 0 means that it has no parent.
 pub(crate) fn span(id: u64, parent: u64) -> Span {
     Span {
         trace_id: TraceId(1),

@@ -17,7 +17,7 @@ const RELATIONS: &[&str] = &[">>", "<<", ">", "<", "~"];
 const FORMS: &[&str] = &["", "!", "&"];
 const COMPARISONS: &[&str] = &["=", "!=", "<", "<=", ">", ">="];
 
-/// Offers every trace, whatever the filter.
+/// A source that ignores the filter, and yields every trace as a candidate.
 struct Unfiltered<'a>(Memory<'a>);
 
 impl Source for Unfiltered<'_> {
@@ -41,7 +41,7 @@ impl Source for Unfiltered<'_> {
     }
 }
 
-/// Runs out of time after it has read a number of traces.
+/// A source that times out after it has read a given number of traces.
 struct Slow<'a>(Memory<'a>, Cell<usize>);
 
 impl Source for Slow<'_> {
@@ -342,7 +342,7 @@ proptest! {
         prop_assert_eq!(found, expected.map(|span| span.span_id.0).collect::<Vec<_>>());
     }
 
-    /// Ids repeat, parents are missing, and they form cycles.
+    /// The generated traces have repeated ids, missing parents and cycles of parents.
     #[test]
     fn structural_operators_follow_their_definitions(
         rows in vec((1..10u64, 0..10u64, any::<bool>(), any::<bool>()), 1..14),

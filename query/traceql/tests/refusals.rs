@@ -1,4 +1,4 @@
-//! What is refused, and what the store is asked for.
+//! Tests which queries are refused, and which filter a query passes to the store.
 
 use quorate_traceql::{QueryError, span_filter};
 

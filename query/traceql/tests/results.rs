@@ -113,7 +113,8 @@ fn traceql_finds_the_traces_that_overlap_the_window() {
     const DAY_NS: u64 = 24 * TRACE_REACH_NS;
     let start_ns = 10 * DAY_NS;
     let end_ns = 10 * DAY_NS + 10;
-    // The query matches the first span of a trace. Each span is its start and its duration.
+    // Returns whether the query, which matches a trace's first span, finds the trace. `times` has the start and the
+    // duration of each span.
     let is_found = |query: Query, times: &[(u64, u64)]| {
         let spans = times.iter().zip(1..).map(|(&(start_ns, duration_ns), id)| Span {
             start_ns,

@@ -22,7 +22,7 @@ use quorate_series::{Histogram, Labels};
 use crate::ast::Expr;
 use crate::value::{Abort, Annotation, EvalStats};
 
-/// A part of a query, and at which times it is wanted.
+/// A request to evaluate a part of a query at certain times.
 #[derive(Clone, Copy)]
 pub struct PartRequest<'a> {
     /// The whole query. Positions and `start()` in the part refer to it.
@@ -51,10 +51,11 @@ impl fmt::Debug for PartRequest<'_> {
 /// Identifies a part of a query, its steps, and the settings that it inherits from the whole evaluation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PartSpec {
-    /// The number of the part's expression, counted from 0 in the order of [`Expr::children`], parents first.
+    /// The index of the part's expression in a pre-order traversal of the query, counted from 0. Operands are in the
+    /// order of [`Expr::children`].
     pub expression: u32,
-    /// Whether only the `topk`, `bottomk`, `limitk` or `absent` around the part reads its result. The samples that can't
-    /// change the result of that reader may then be left out.
+    /// Whether the part's result is read only by an enclosing `topk`, `bottomk`, `limitk` or `absent`. Samples that
+    /// can't change the result of that enclosing expression may then be left out.
     pub may_prune: bool,
     /// First step, last step and distance of the steps of the whole query, Unix milliseconds.
     pub query_times: (i64, i64, i64),
@@ -100,8 +101,8 @@ pub struct PartSeries {
 /// The information that follows the series in a part's answer.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartEnd {
-    /// The metric name, type and unit of the series that were read, if there were any and if the part drops them. They
-    /// must be the same on all shards.
+    /// The metric name, type and unit of the series that were read. This is set only if the part has read series and
+    /// drops these labels. All shards must report the same labels.
     pub metadata: Option<Labels>,
     /// As [`Evaluated::warnings`](crate::Evaluated::warnings).
     pub warnings: Vec<Annotation>,

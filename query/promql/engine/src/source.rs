@@ -12,7 +12,7 @@ use crate::part::{PartAnswer, PartRequest};
 pub use crate::value::SourceError;
 use crate::value::{EvalError, EvalOptions};
 
-/// Roughly what a selected series takes beyond its labels and its samples.
+/// The approximate memory of a selected series, without its labels and its samples.
 pub const CURSOR_BYTES: usize = 256;
 
 /// Which series and which samples a selector of the query needs.
@@ -52,7 +52,7 @@ pub struct FitRequest<'a> {
     /// What is fitted.
     pub model: Model,
     /// The series, in ascending order, and without the metric's name, type and unit. If several series differ only in
-    /// those, the largest value counts.
+    /// these labels, the largest of their values is used.
     pub series: &'a [Labels],
     /// The points at which the histories end, ascending. There is at least one.
     pub ends: &'a [i64],
@@ -81,7 +81,7 @@ pub trait Source: Send + Sync {
     /// harm.
     fn select(&self, request: &SelectRequest<'_>) -> Result<Vec<Box<dyn SeriesCursor>>, SourceError>;
 
-    /// Whether [`Source::evaluate`] is worth asking.
+    /// Whether the source evaluates parts of queries, so that calling [`Source::evaluate`] is worthwhile.
     fn evaluates_parts(&self) -> bool {
         false
     }
@@ -106,7 +106,8 @@ pub trait Source: Send + Sync {
         Ok(None)
     }
 
-    /// Where an evaluation reserves its memory, if it shares that with others.
+    /// Returns the reservation in which an evaluation accounts for its memory, or `None` if it doesn't share memory
+    /// with other evaluations.
     fn reservation(&self) -> Option<Arc<dyn Reservation>> {
         None
     }
@@ -114,7 +115,7 @@ pub trait Source: Send + Sync {
 
 /// One query's share of the memory that all queries use.
 pub trait Reservation: Send + Sync + Debug {
-    /// Makes the share at least `bytes` large. It may block until there is room, and is called often.
+    /// Grows the reservation to at least `bytes`. The call may block until there is room. It is called often.
     fn reserve(&self, bytes: u64) -> Result<(), SourceError>;
 }
 

@@ -1,5 +1,5 @@
-//! Decides which queries can be evaluated in separate ranges of steps, at different times, and which samples each step
-//! reads. The query cache needs both to reuse results for other ranges.
+//! Decides whether a query can be split into ranges of steps that are evaluated separately, and finds out which samples
+//! each step reads. The query cache needs both facts to reuse results for other ranges.
 
 use quorate_series::{MatchOp, Matcher};
 use quorate_statistics::history::REACH_MS;
@@ -65,10 +65,11 @@ pub fn reach(expr: &Expr, lookback_ms: i64) -> Option<Reach> {
 struct Looks {
     /// The samples that the expression reads, or `None` if it reads nothing.
     reach: Option<Reach>,
-    /// Whether the order of the expression's series is independent of the other steps. Where series are merged, their
-    /// order depends on all steps. The order decides the last bits of sums, and who wins a tie.
+    /// Whether the order of the expression's series is independent of the other steps. That isn't the case where series
+    /// are merged, because their order then depends on all steps. The order matters, because it decides the last bits
+    /// of sums, and how ties are broken.
     in_order: bool,
-    /// Whether all series have the same metric name, or none, so that they stay distinct without it.
+    /// Whether all series have the same metric name, or none, so that they stay distinct when the name is dropped.
     of_one_metric: bool,
 }
 
@@ -207,7 +208,8 @@ fn combined(binary: &BinaryExpr, lookback_ms: i64) -> Option<Looks> {
     match binary.op {
         BinaryOp::And | BinaryOp::Unless => Some(all.in_order(left.in_order)),
         BinaryOp::Or => Some(all.in_order(false)),
-        // Whether a match counts as a duplicate may depend on which series came first over all steps.
+        // The steps aren't independent here: whether a match counts as a duplicate may depend on which series came
+        // first over all steps.
         op if op.is_comparison()
             && !binary.bool_modifier
             && matching.cardinality != Cardinality::OneToOne =>
@@ -221,7 +223,7 @@ fn combined(binary: &BinaryExpr, lookback_ms: i64) -> Option<Looks> {
     }
 }
 
-/// Whether no two series of the "many" side give results with the same labels.
+/// Whether different series of the "many" side always give results with different labels.
 fn keeps_series_apart(matching: &VectorMatching) -> bool {
     match matching.cardinality {
         Cardinality::OneToOne => !matching.on && matching.labels.is_empty(),
@@ -234,7 +236,7 @@ mod tests {
     use super::*;
     use crate::{Features, parse_with};
 
-    /// In seconds, with a lookback of 300 s.
+    /// Returns the reach of a query in seconds, with a lookback of 300 s.
     fn of(query: &str) -> Option<(i64, i64)> {
         let expr = parse_with(query, Features::ALL).unwrap();
         reach(&expr, 300_000).map(|reach| (reach.oldest_ms / 1000, reach.newest_ms / 1000))

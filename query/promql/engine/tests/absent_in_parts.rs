@@ -34,7 +34,8 @@ impl Source for Counted {
         for answer in &answers {
             self.sent.fetch_add(answer.series.len(), Relaxed);
         }
-        // A shard that is missing from a partial response has this answer, which must change nothing.
+        // Add an empty answer, which is what a shard that is missing from a partial response gives. It must not change
+        // the result.
         answers.push(PartAnswer::default());
         Ok(Some(answers))
     }
@@ -56,7 +57,8 @@ fn series() -> Vec<(Labels, SampleColumns)> {
     all
 }
 
-/// Asserts that a query has the same outcome on one shard and on several, and returns how many series those have sent.
+/// Asserts that a query has the same outcome on one shard and on several shards. Returns the number of series that the
+/// several shards have sent.
 fn series_sent(query: &str) -> usize {
     let mut one = Memory::default();
     one.append(&series()).unwrap();

@@ -11,8 +11,8 @@ const HOUR_MS: i64 = 60 * MINUTE_MS;
 /// The last samples of [`fleet`].
 const NOW_MS: i64 = 50 * HOUR_MS;
 
-/// Noisy series `m` and `n` of very different sizes, so that the order of their sum matters. They triple an hour before the
-/// end, and some of `n` begin only then.
+/// Loads noisy series `m` and `n` of very different magnitudes, so that the order of summation matters. Their values
+/// triple an hour before the end, and some series of `n` begin only then.
 fn fleet(storage: &mut dyn TestStorage) {
     for (name, host) in ["m", "n"]
         .into_iter()

@@ -1,4 +1,5 @@
-//! Delayed removal of metric names: functions below see them, the final result doesn't.
+//! Tests the delayed removal of metric names: enclosing functions still see the names, but the final result doesn't
+//! have them.
 
 use quorate_query::source::{SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::value::{EvalOptions, Value};

@@ -146,7 +146,7 @@ fn the_memory_limit_bounds_what_is_held_and_not_what_streams_past() {
         );
     }
     let sum = range("sum(rate(m[1m])) by (job)", &Generated::new(500), &options);
-    // Even the labels are too much here; with a little more room the sum fits.
+    // With this limit, even the labels don't fit. With a slightly higher limit, the sum succeeds.
     assert!(sum.is_err());
     let options = EvalOptions {
         max_memory_bytes: 400_000,

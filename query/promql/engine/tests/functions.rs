@@ -1,5 +1,6 @@
-//! Checks that the engine does what the table says about each function. A wrong fact in the table gives wrong answers:
-//! an evaluation is left out, or runs where only some of the series are.
+//! Checks that the engine does what the table of functions says about each function. A wrong fact in the table gives
+//! wrong answers: an evaluation is skipped, or is pushed down to a shard that has only some of the series that it
+//! needs.
 
 use std::sync::Mutex;
 
@@ -96,7 +97,7 @@ fn evaluate(
     eval_instant(&expr, source, time_ms, &options).map_err(|error| error.to_string())
 }
 
-/// The samples in their order, to the bit.
+/// The samples of a result in their order, formatted so that every bit is compared.
 type Samples = Result<Vec<(Labels, String)>, String>;
 
 fn samples(evaluated: Evaluated) -> Vec<(Labels, String)> {
@@ -267,7 +268,7 @@ fn buckets_matter_where_the_table_says_so() {
             HistogramUse::Buckets => assert!(!is_same, "{query}"),
             HistogramUse::AsResult => {}
         }
-        // Here buckets aren't kept unless the table says that they are needed.
+        // In these evaluations, the engine drops the buckets unless the table says that they are needed.
         for query in [format!("h{{a=\"1\"}} * scalar({query})"), query] {
             let Value::Vector(whole) = evaluate(&source, &query, NOW_MS, true).unwrap().value else {
                 panic!("{query} is no vector")
@@ -366,7 +367,7 @@ impl Source for Reduced {
 
 #[test]
 fn aggregations_see_what_they_need() {
-    // In another order the sum would be different.
+    // The sum of these series depends on their order.
     let series = [
         "x{a=\"1\",job=\"j\"} 1e308x10",
         "x{a=\"2\",job=\"j\"} 1e308x10",
@@ -381,7 +382,7 @@ fn aggregations_see_what_they_need() {
     }
 }
 
-/// A source in which each series stands for three, if series are only counted.
+/// A source in which each series stands for three series, if the query only counts series.
 struct Thrice(Memory);
 
 struct ThriceSeries(Box<dyn SeriesCursor>);

@@ -1,4 +1,4 @@
-//! Queries that are meant to hurt: each gets a clear refusal, and neither stack nor memory suffer.
+//! Tests malicious queries. Each must be refused with a clear error, without exhausting the stack or the memory.
 
 use quorate_query::source::{SelectRequest, SeriesCursor, Source, SourceError};
 use quorate_query::value::{EvalError, EvalOptions};

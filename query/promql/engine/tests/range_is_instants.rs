@@ -1,4 +1,4 @@
-//! A range query is, at each step, what an instant query gives at that time.
+//! Checks that each step of a range query has the same result as an instant query at that time.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use quorate_query::value::{EvalOptions, Value};
 use quorate_query::{eval_instant, eval_range, parse};
 use quorate_series::Labels;
 
-/// The samples of a result by labels and time, as bits; any NaN is one NaN.
+/// Returns the bits of a result's samples, by labels and time. All NaNs are normalized to one value.
 fn by_labels_and_time(value: Value) -> BTreeMap<(Labels, i64), u64> {
     let bits = |value: f64| {
         if value.is_nan() {

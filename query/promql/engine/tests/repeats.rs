@@ -1,4 +1,5 @@
-//! What is written several times in a query is evaluated and read once, and the answer is the same as if it weren't.
+//! Checks that an expression which occurs several times in a query is read and evaluated only once, and that this
+//! doesn't change the result.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -10,8 +11,8 @@ use quorate_query::{SampleColumns, SelectRequest, SeriesCursor, Source, SourceEr
 use quorate_query::{eval_instant, eval_range, parse};
 use quorate_series::{Histogram, Labels};
 
-/// Queries in which `$` stands for a selector. The two numbers are how often series are read if all selectors are
-/// equal: with one shard, and with several shards that evaluate parts.
+/// Queries in which `$` stands for a selector. Each comes with the expected number of reads if all its selectors are
+/// equal: first on one shard, then on several shards with push-down.
 const QUERIES: [(&str, usize, usize); 17] = [
     ("$ + $", 1, 1),
     ("rate($[1m]) / (rate($[1m]) + rate($[2m]))", 2, 2),
@@ -117,8 +118,8 @@ fn evaluate(query: &str, source: &dyn Source, is_range: bool) -> (Evaluated, usi
     )
 }
 
-/// Replaces each `$` with a selector of the same series. The text of each selector contains the number that `number`
-/// returns for its position, so the caller decides which selectors are equal.
+/// Replaces each `$` with a selector. All these selectors match the same series, but the text of each contains the
+/// number that `number` returns for its position. So the caller decides which selectors are equal.
 fn spelled(template: &str, number: impl Fn(usize) -> usize) -> String {
     let mut pieces = template.split('$').enumerate();
     let mut query = pieces.next().unwrap().1.to_owned();
@@ -140,7 +141,7 @@ fn compare(source: &dyn Source, with_histograms: bool) {
             let apart = spelled(template, |position| position);
             let (once, read) = evaluate(&same, source, is_range);
             let (each, _) = evaluate(&apart, source, is_range);
-            // NaN isn't equal to itself.
+            // Compare the texts, because NaN isn't equal to itself.
             assert_eq!(format!("{:?}", once.value), format!("{:?}", each.value), "{same}");
             assert_eq!((once.warnings, once.infos), (each.warnings, each.infos), "{same}");
             assert!(once.stats.samples_read <= each.stats.samples_read, "{same}");

@@ -1,4 +1,4 @@
-//! Short-lived series cost memory by their samples, with every operator.
+//! Checks that with every operator, a short-lived series takes memory in proportion to its samples.
 
 use quorate_query::value::{EvalOptions, MatrixSeries, Value};
 use quorate_query::{Features, eval_instant, eval_range, parse_with};
@@ -11,7 +11,7 @@ const PODS: i64 = 400;
 /// Steps from one pair of pods to the next.
 const DISTANCE: i64 = 27;
 
-/// Pods that live in pairs for two steps, and once more for one step half of the range later.
+/// A source of pods that come in pairs. Each pair has samples at two steps, and at one more step half a range later.
 struct Pods;
 
 struct Cursor(Labels, SampleColumns);
@@ -135,7 +135,7 @@ fn at(matrix: &[MatrixSeries], time_ms: i64) -> Vec<String> {
 
 #[test]
 fn every_operator_is_charged_for_the_samples_that_exist() {
-    // One number for each pod and step would be 4.4 million samples and 35 MB.
+    // Storing one number for each pod and step would take 4.4 million samples and 35 MB.
     let options = EvalOptions {
         max_samples: 120_000,
         max_memory_bytes: 4 << 20,

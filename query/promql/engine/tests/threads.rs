@@ -166,6 +166,6 @@ fn answers_do_not_depend_on_the_number_of_threads() {
 fn a_query_within_its_limits_stays_so_on_more_threads() {
     let alone = evaluate("sum(m)", 1);
     assert!(alone.stats.peak_samples < 10_000, "{:?}", alone.stats);
-    // All series at once would be 80,000 samples.
+    // The limit is below the 80,000 samples that holding all series at once would take.
     assert_eq!(evaluate_within("sum(m)", 5, 40_000).value, alone.value);
 }

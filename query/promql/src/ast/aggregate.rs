@@ -31,11 +31,11 @@ pub struct AggregateSpec {
     pub param_type: Option<ValueType>,
     /// Whether Prometheus hides the aggregation behind a feature flag.
     pub experimental: bool,
-    /// How the aggregation has to see the series of a group.
+    /// How the aggregation needs to receive the series of a group.
     pub input: GroupInput,
 }
 
-/// How an aggregation has to see the series of a group.
+/// How an aggregation needs to receive the series of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum GroupInput {
     /// The series may come one by one in any order, and only the labels of the group are needed. Results from several
@@ -44,7 +44,7 @@ pub enum GroupInput {
     /// The series must come in label order, because the last bits of the result depend on it. Results from several
     /// shards can be merged.
     InOrder,
-    /// All at once, in the order of their labels.
+    /// The aggregation needs all series at once, in the order of their labels.
     Whole,
 }
 

@@ -1,4 +1,5 @@
-//! Binary expressions. A chain of them is as high as the query is long, so nothing here recurses into left operands.
+//! Binary expressions. The height of a chain of them grows with the length of the query, so nothing here recurses into
+//! left operands.
 
 use std::fmt;
 
@@ -132,9 +133,9 @@ pub struct VectorMatching {
     pub on: bool,
     /// The labels of `group_left` or `group_right`: copied from the "one" side.
     pub include: Vec<String>,
-    /// Stands for a missing left side (`fill`, `fill_left`).
+    /// The value that is used if the left side has no sample (`fill`, `fill_left`).
     pub fill_left: Option<f64>,
-    /// Stands for a missing right side (`fill`, `fill_right`).
+    /// The value that is used if the right side has no sample (`fill`, `fill_right`).
     pub fill_right: Option<f64>,
 }
 
@@ -182,7 +183,8 @@ impl BinaryExpr {
         }
     }
 
-    /// The binary expressions from this one down its left operands.
+    /// Returns this expression, its left operand, that one's left operand and so on, for as long as they are binary
+    /// expressions.
     pub(crate) fn left_spine(&self) -> impl Iterator<Item = &BinaryExpr> {
         std::iter::successors(Some(self), |node| match &node.lhs {
             Expr::Binary(next) => Some(next),

@@ -1,7 +1,7 @@
-//! What is known about each function of PromQL.
+//! The signature and the properties of each PromQL function.
 //!
-//! A new function is a row in `table`. The row says which of the `families` the function belongs to, or gives its own
-//! facts. It also names a variant in `evaluation`, for which the compiler then requires an implementation.
+//! To add a function, add a row to `table`. The row either takes its facts from one of the `families`, or lists its
+//! own. It also names a variant in `evaluation`, for which the compiler then requires an implementation.
 
 mod evaluation;
 mod facts;
@@ -48,7 +48,7 @@ pub struct FunctionSpec {
 }
 
 impl FunctionSpec {
-    /// Whether the function evaluates its first argument over the past weeks by itself.
+    /// Whether the function compares series with their past, and so evaluates its first argument over the past weeks.
     pub fn has_baseline(&self) -> bool {
         matches!(self.evaluation, Evaluation::Baseline(_))
     }

@@ -283,7 +283,7 @@ impl Checker<'_> {
         let between = self.query.get(from as usize..to as usize).unwrap_or_default();
         let leading = between.len() - between.trim_start().len();
         let trailing = between.len() - between.trim_end().len();
-        // Both are shorter than the query, which is shorter than `u32::MAX`.
+        // The casts are safe, because both lengths are less than that of the query, which is less than `u32::MAX`.
         Span::new(from + leading as u32, to - trailing as u32)
     }
 }

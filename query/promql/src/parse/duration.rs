@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use crate::ast::{DurationExpr, DurationOp, DurationValue, Span};
 
-/// Units from the longest, in milliseconds, in the only order they may be written.
+/// The units with their lengths in milliseconds, longest first. A duration must list its units in this order.
 const UNITS: [(&str, i64); 7] = [
     ("y", 365 * 24 * 60 * 60 * 1000),
     ("w", 7 * 24 * 60 * 60 * 1000),
@@ -21,7 +21,7 @@ const LONGEST_MS: i64 = i64::MAX / 1_000_000;
 /// Why a duration can't be read.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum DurationError {
-    /// Nothing is there.
+    /// The text is empty.
     #[error("empty duration string")]
     Empty,
     /// The text doesn't have the form `1y2w3d4h5m6s7ms`.
@@ -92,10 +92,11 @@ pub fn format_duration(duration_ms: i64) -> String {
     text
 }
 
-/// A number of seconds in milliseconds, rounded; nothing if Prometheus's durations can't hold it.
+/// Converts seconds to rounded milliseconds. Returns `None` if the result is beyond the range of Prometheus's
+/// durations.
 pub(crate) fn seconds_to_ms(seconds: f64) -> Option<i64> {
     let millis = (seconds * 1000.0).round();
-    // NaN fails the comparison.
+    // This also rejects NaN, for which the comparison is false.
     (millis.abs() <= LONGEST_MS as f64).then_some(millis as i64)
 }
 
@@ -119,7 +120,7 @@ pub struct DurationExprError {
 }
 
 impl DurationValue {
-    /// The length of a range or the distance of a subquery's steps, in milliseconds: above zero.
+    /// Resolves a range or a subquery's step to milliseconds. Fails unless the result is positive.
     pub fn resolve_positive_ms(&self, context: DurationContext) -> Result<i64, DurationExprError> {
         match self {
             DurationValue::Millis(millis) => Ok(*millis),
@@ -134,7 +135,7 @@ impl DurationValue {
         }
     }
 
-    /// An offset in milliseconds, of either sign.
+    /// Resolves an offset to milliseconds. The result may be negative.
     pub fn resolve_ms(&self, context: DurationContext) -> Result<i64, DurationExprError> {
         match self {
             DurationValue::Millis(millis) => Ok(*millis),
@@ -170,7 +171,7 @@ impl DurationExpr {
     }
 
     fn seconds(&self, context: DurationContext) -> Result<f64, DurationExprError> {
-        // Rust's `min` and `max` would hide an argument that is not a number.
+        // Propagate NaN explicitly, because Rust's `min` and `max` ignore a NaN argument.
         let pick = |choose: fn(f64, f64) -> f64, lhs: &DurationExpr, rhs: &DurationExpr| {
             let left = lhs.seconds(context)?;
             let right = rhs.seconds(context)?;

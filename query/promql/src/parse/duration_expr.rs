@@ -13,7 +13,8 @@ const EXPECTED: &str = "number, duration, step(), or range()";
 const SIGN_OPERAND_PRECEDENCE: u8 = 3;
 
 impl Parser<'_> {
-    /// A range or a subquery's step: arithmetic is allowed without parentheses, and a known value is above zero.
+    /// Parses a range or a subquery's step. Arithmetic is allowed without parentheses, and a constant value must be
+    /// positive.
     pub(super) fn positive_duration(&mut self, context: &str) -> Result<DurationValue, ParseError> {
         let expr = self.duration_arithmetic(0, context)?;
         if let DurationExpr::Number(number) = &expr
@@ -24,7 +25,7 @@ impl Parser<'_> {
         self.fold_duration(expr)
     }
 
-    /// What follows `offset`: a sign and one number, call or parenthesis.
+    /// Parses the duration after `offset`: an optional sign, followed by one number, call or parenthesized expression.
     pub(super) fn offset_duration(&mut self) -> Result<DurationValue, ParseError> {
         let expr = match self.accept_sign() {
             Some((span, negative)) => {
@@ -147,7 +148,8 @@ impl Parser<'_> {
     }
 }
 
-/// How many operators one level of duration arithmetic may chain: its tree is walked with recursion.
+/// The maximum number of operators in one chain of duration arithmetic. The limit is needed, because the tree is walked
+/// recursively.
 const MAX_OPERATORS: usize = 64;
 
 /// Applies a sign to its operand. A sign before a number becomes part of the number.

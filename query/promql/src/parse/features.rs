@@ -18,7 +18,7 @@ pub struct Features {
     pub use_start_timestamps: bool,
 }
 
-/// A name that is no feature of PromQL.
+/// The error for a name that isn't a PromQL feature.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnknownFeature(String);
 

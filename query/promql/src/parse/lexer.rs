@@ -1,5 +1,5 @@
-//! Splits a query into tokens. What a character means depends on where it stands: within braces only label matchers
-//! are read, within brackets a colon separates a subquery's step.
+//! Splits a query into tokens. The meaning of a character depends on its context: within braces only label matchers are
+//! read, and within brackets a colon separates a subquery's step.
 
 use quorate_series::quote::{quote, quote_char, read_quoted};
 
@@ -44,7 +44,7 @@ pub(crate) fn tokenize(input: &str) -> Tokens {
     }
 }
 
-/// How many bytes of a query aren't in quotes, found without making tokens.
+/// Counts the bytes of a query that are outside of quotes, without tokenizing it.
 pub(crate) fn unquoted_bytes(input: &str) -> usize {
     let mut unquoted = 0;
     let mut bytes = input.bytes();
@@ -76,7 +76,7 @@ struct Lexer<'a> {
     paren_depth: usize,
     in_braces: bool,
     in_brackets: bool,
-    /// Whether the current brackets have had their colon.
+    /// Whether a colon has already been read within the current brackets.
     had_colon: bool,
 }
 
@@ -309,8 +309,8 @@ impl<'a> Lexer<'a> {
         ))
     }
 
-    /// Takes digits with at most one point, one exponent and single underscores between them. Returns whether that was
-    /// a number, which means that no other characters of a word follow.
+    /// Consumes digits with at most one point, one exponent and single underscores between them. Returns whether they
+    /// form a number, which is the case if no other word character follows.
     fn number(&mut self) -> bool {
         if self.peek_byte(0) == b'0' && matches!(self.peek_byte(1), b'x' | b'X') {
             self.at += 2;
@@ -345,7 +345,8 @@ impl<'a> Lexer<'a> {
         !is_word_byte(next) && next != b'.'
     }
 
-    /// Takes units and numbers to the end of a duration. The number before the first unit must be taken already.
+    /// Consumes units and numbers up to the end of a duration. The caller must already have consumed the number before
+    /// the first unit.
     fn rest_of_duration(&mut self) -> bool {
         let digits_only = self.input.as_bytes()[self.start..self.at]
             .iter()

@@ -32,15 +32,15 @@ use crate::ast::{Expr, Span};
 use parser::Parser;
 use quorate_series::Matcher;
 
-/// The longest query that is read, in bytes, not counting quoted strings. A tree takes some hundred times as much
-/// memory as its text.
+/// The maximum length of a query in bytes, not counting quoted strings. A tree takes a few hundred times as much memory
+/// as its text.
 pub const MAX_QUERY_BYTES: usize = 1 << 18;
 
 /// The longest query including its quoted strings, in bytes. A single matcher may list tens of thousands of hosts.
 pub const MAX_QUOTED_QUERY_BYTES: usize = 16 << 20;
 
-/// The most that the regular expressions of a query, or of selectors that are read together, may take in memory, in
-/// bytes. Compiling them takes time in proportion: some hundredths of a second for each megabyte.
+/// The maximum memory, in bytes, of the compiled regular expressions of one query, or of selectors that are parsed
+/// together. This also bounds the time to compile them, which is tens of milliseconds per megabyte.
 pub const MAX_REGEX_BYTES: usize = 32 << 20;
 
 /// The maximum nesting depth of parentheses, arguments, right operands and signs. The parser and the tree walkers
@@ -105,8 +105,8 @@ pub fn parse_with(query: &str, features: Features) -> Result<Expr, ParseError> {
     Ok(expr)
 }
 
-/// Reads a series selector, as in the HTTP API's `match[]`: `metric{label="value"}`. The matcher on the metric name
-/// comes last. Whether any matcher excludes the empty string is left to the caller.
+/// Parses a series selector, as in the HTTP API's `match[]`: `metric{label="value"}`. The matcher on the metric name
+/// comes last. This doesn't check that at least one matcher rejects the empty string; the caller has to do that.
 pub fn parse_selector(selector: &str) -> Result<Vec<Matcher>, ParseError> {
     let mut parser = Parser::new(selector)?;
     let selector = parser.vector_selector()?;

@@ -21,7 +21,7 @@ pub(super) struct Parser<'a> {
     pub(super) aggregations: usize,
     /// Which experimental parts are accepted.
     pub(super) features: Features,
-    /// What the regular expressions so far take in memory.
+    /// The memory of the regular expressions that have been compiled so far.
     pub(super) regex_bytes: usize,
 }
 
@@ -188,7 +188,7 @@ impl<'a> Parser<'a> {
         Ok(value)
     }
 
-    /// The text a string token stands for, where only UTF-8 makes sense.
+    /// Returns the content of a string token, in a position where it must be valid UTF-8.
     pub(super) fn unquote_utf8(&self, token: Token, what: &str) -> Result<String, ParseError> {
         String::from_utf8(self.unquote(token)?).map_err(|_| {
             self.error(

@@ -118,8 +118,8 @@ impl Parser<'_> {
             };
             let close = self.expect(TokenKind::RightBracket, "subquery selector", "\"]\"")?;
             let span = Span::new(expr.span().start, close.span.end);
-            // The type check would refuse this too. But it recurses, so a long chain of brackets could overflow its
-            // stack.
+            // The type check would refuse this too, but refuse it early: the type check recurses, so a long chain of
+            // brackets could overflow its stack.
             if matches!(expr, Expr::MatrixSelector(_) | Expr::Subquery(_)) {
                 return Err(self.error(
                     span,
@@ -168,7 +168,7 @@ impl Parser<'_> {
         if modifiers.offset.is_some() {
             return Err(self.error(expr_span, "offset may not be set multiple times"));
         }
-        // Prometheus can't tell an offset of zero from none.
+        // Store an offset of zero as no offset, because Prometheus doesn't distinguish the two.
         *modifiers.offset = (duration != DurationValue::Millis(0)).then_some(duration);
         modifiers.span.end = end;
         Ok(expr)
@@ -243,7 +243,7 @@ impl Parser<'_> {
         };
         let seconds = if negative { -number.value } else { number.value };
         let millis = (seconds * 1000.0).round();
-        // NaN fails the comparison.
+        // This also rejects NaN, for which the comparison is false.
         if millis.abs() < i64::MAX as f64 {
             return Ok(At::Timestamp(millis as i64));
         }

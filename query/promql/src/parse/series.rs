@@ -42,7 +42,7 @@ impl From<f64> for DescribedValue {
 pub struct SeriesDescription {
     /// Name and value of each label as written, the metric name last if it stands before the braces.
     pub labels: Vec<(String, String)>,
-    /// Values at equal distances; nothing where a value is left out.
+    /// The values at evenly spaced times. `None` marks a value that is left out.
     pub values: Vec<Option<DescribedValue>>,
 }
 
@@ -253,7 +253,8 @@ impl Scanner<'_> {
         Ok(count)
     }
 
-    /// Reads a signed decimal number, `Inf` or `NaN`. There are no hexadecimal numbers: `0x3` is zero four times.
+    /// Reads a signed decimal number, `Inf` or `NaN`. There are no hexadecimal numbers, because `0x3` means the value 0
+    /// followed by three repetitions.
     fn number(&mut self) -> Result<f64, ParseError> {
         let negative = self.accept("-");
         if !negative {

@@ -59,15 +59,15 @@ pub(crate) enum Keyword {
     Range,
 }
 
-/// What a keyword may be besides itself.
+/// The other roles that a keyword's word may have in a query.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum OtherUse {
     /// The name of a metric.
     Metric,
     /// The name of a metric, or of a function.
     MetricOrFunction,
-    /// Neither a metric nor a function, because the keyword is a modifier of binary operators, such as `on`. After an
-    /// operator, it couldn't be distinguished from a metric.
+    /// The word can name neither a metric nor a function. This applies to modifiers of binary operators, such as `on`,
+    /// which couldn't be distinguished from a metric name after an operator.
     Nothing,
 }
 
@@ -92,7 +92,7 @@ impl Keyword {
         Keyword::Range,
     ];
 
-    /// The keyword as it is written, and what else the word may be.
+    /// Returns the keyword's text, and the other roles that the word may have.
     const fn spec(self) -> (&'static str, OtherUse) {
         match self {
             Keyword::Offset => ("offset", OtherUse::Metric),
@@ -115,7 +115,7 @@ impl Keyword {
         }
     }
 
-    /// What the word may be besides the keyword.
+    /// Returns the other roles that the keyword's word may have.
     pub(crate) const fn other_use(self) -> OtherUse {
         self.spec().1
     }
@@ -129,7 +129,7 @@ pub(crate) struct Token {
 }
 
 impl TokenKind {
-    /// What a word stands for, keywords in any case.
+    /// Returns the kind of token for a word. Keywords are case-insensitive.
     pub(crate) fn of_word(word: &str) -> TokenKind {
         const LONGEST_KEYWORD: usize = "count_values".len();
         if word.contains(':') {

@@ -20,13 +20,13 @@ use crate::program::{as_float, scalar};
 use crate::property::Property;
 use crate::source::{Batch, Source};
 
-/// A callback that gets the memory that the series take so far, and may end the read.
+/// A callback that gets the current memory of the series, in bytes. It ends the read by returning an error.
 type Admit<'a, E> = &'a dyn Fn(usize) -> Result<(), E>;
 
 /// Computes what the spans of a source add to the result of a query.
 ///
-/// As its memory grows, the function calls `admit` with the bytes that it holds. `admit` has to fail beyond
-/// [`MAX_METRICS_BYTES`](crate::MAX_METRICS_BYTES).
+/// As its memory grows, the function calls `admit` with the number of bytes that it holds. `admit` must return an error
+/// if that exceeds [`MAX_METRICS_BYTES`](crate::MAX_METRICS_BYTES).
 pub fn aggregate<S: Source>(
     plan: &MetricsPlan,
     source: &S,
@@ -87,7 +87,7 @@ fn counted(table: &mut Table<'_>, operand: Option<Operand>) -> Option<(u8, f64)>
 fn group<'v>(table: &mut Table<'_>, values: impl Iterator<Item = Option<&'v Value>>) -> u32 {
     let program = &table.plan.program;
     let label = |(value, (_, property)): (Option<&Value>, &(_, Property))| match value.map(scalar) {
-        // Tempo also uses an empty event name for a span without events.
+        // Tempo uses an empty event name for a span without events, so do the same.
         None if matches!(property, Property::Stored(fields) if fields[..] == [Field::EventName]) => {
             LabelValue::Text("".into())
         }
@@ -101,7 +101,8 @@ fn group<'v>(table: &mut Table<'_>, values: impl Iterator<Item = Option<&'v Valu
         Some(value) => value.into(),
     };
     let mut labels = Vec::from_iter(values.zip(&program.by).map(label));
-    // A missing value has no label. But as in Tempo, every series gets at least one label.
+    // A missing value gets no label. But as in Tempo, every series must have at least one label, so if all values are
+    // missing, the first becomes the text `nil`.
     if !program.function.has_buckets()
         && labels.iter().all(|label| *label == LabelValue::Nil)
         && let Some(first) = labels.first_mut()

@@ -1,7 +1,7 @@
 //! `compare()`, which counts the values of all attributes in a selection of the spans, and in the remaining spans (the
 //! baseline).
 //!
-//! A group has four values: its [kind](META_TYPE), the scope and the key of an attribute, and a value of it.
+//! A group is identified by four values: its [kind](META_TYPE), and the scope, the key and the value of an attribute.
 
 use std::cmp::Reverse;
 
@@ -19,10 +19,11 @@ use crate::traceql::attribute_label;
 const META_TYPE: &str = "__meta_type";
 /// The values of the label `META_TYPE`. A total counts the spans that have the attribute, with any value.
 const KINDS: [&str; 4] = ["baseline", "selection", "baseline_total", "selection_total"];
-/// The distance in `KINDS` from a kind to its total.
+/// The offset in `KINDS` from `baseline` or `selection` to the corresponding total.
 const TOTAL: i64 = 2;
 const SCOPES: [Scope; 3] = [Scope::Span, Scope::Resource, Scope::Instrumentation];
-/// From this size on, a table forgets rare values, since attributes such as ids have a new one in every span.
+/// The size at which a table starts to drop rare values. That is needed, because attributes such as ids have a new
+/// value in every span.
 const PRUNE_BYTES: usize = MAX_METRICS_BYTES / 4;
 /// A table that is pruned keeps at least this many values of each attribute.
 const KEPT_VALUES: usize = 100;
@@ -135,13 +136,13 @@ impl Counter {
     }
 }
 
-/// Forgets rare values to make room, which makes their counts too low if they come again.
+/// Drops rare values to free memory. If such a value occurs again, its count will be too low.
 pub(super) fn prune(table: &mut Table<'_>, top: usize) {
     let has_forgotten = keep_frequent(table, top.max(KEPT_VALUES));
     table.tally.is_pruned |= has_forgotten;
 }
 
-/// Keeps the `count` most frequent values of each attribute and kind. Returns whether there were others.
+/// Keeps only the `count` most frequent values of each attribute and kind. Returns whether any values were dropped.
 pub(super) fn keep_frequent(table: &mut Table<'_>, count: usize) -> bool {
     let partial = table.take();
     let is_kept = frequent(&partial, count);

@@ -23,7 +23,8 @@ pub struct MetricsQuery {
     pub now_ns: u64,
     /// The time that each sample covers.
     pub step: Step,
-    /// The most exemplars to return, unless the text has a hint. It is lowered to [`MAX_EXEMPLARS`].
+    /// The maximum number of exemplars to return, unless the query has a hint that sets it. It is capped at
+    /// [`MAX_EXEMPLARS`].
     pub exemplars: usize,
 }
 
@@ -64,7 +65,7 @@ impl MetricsPlan {
         })
     }
 
-    /// Returns the window in which the spans that the query counts must start.
+    /// Returns the window in which a span must start in order to be counted.
     pub(super) fn window(&self) -> Window {
         self.steps.window()
     }

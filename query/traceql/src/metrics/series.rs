@@ -18,7 +18,8 @@ use crate::property::Property;
 const NAME_LABEL: &str = "__name__";
 const BUCKET_LABEL: &str = "__bucket";
 const QUANTILE_LABEL: &str = "p";
-/// About what a series takes besides its values. It shares its texts with its group.
+/// The approximate memory of a series without its values. Its label texts aren't included, because it shares them with
+/// its group.
 const SERIES_BYTES: usize = 320;
 
 /// The result of a metrics query.
@@ -43,7 +44,7 @@ pub struct Series {
     pub exemplars: Vec<Exemplar>,
 }
 
-/// One of the spans behind a sample.
+/// One of the spans that a sample was computed from.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Exemplar {
     /// The trace of the span.
@@ -54,14 +55,14 @@ pub struct Exemplar {
     pub value: f64,
 }
 
-/// A series that has a value for every step. NaN stands for none.
+/// A series with one value for every step. NaN means that the step has no sample.
 struct Row {
     labels: Vec<(Text, LabelValue)>,
     values: Vec<f64>,
     exemplars: Vec<Candidate>,
 }
 
-/// Estimates the most memory that [`finish`] takes.
+/// Estimates the peak memory of [`finish`].
 pub fn finishing_bytes(plan: &MetricsPlan, partials: &[PartialMetrics]) -> usize {
     let rows = partials.iter().map(|partial| match &plan.program.function {
         Function::Histogram => partial.cells.len().min(partial.groups.len() * BUCKETS),
@@ -80,7 +81,7 @@ fn row_bytes(plan: &MetricsPlan) -> usize {
 pub fn finish(plan: &MetricsPlan, partials: Vec<PartialMetrics>) -> Result<MetricsResult, MetricsError> {
     let mut table = Table::new(plan);
     let program = &plan.program;
-    // As in Tempo, the count of no spans is a series of zeros.
+    // As in Tempo, an ungrouped count or rate returns a series of zeros if no span matches.
     if program.by.is_empty() && matches!(program.function, Function::Rate | Function::Count) {
         table.group(&[]);
     }
@@ -184,7 +185,7 @@ fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, Metr
         let cells;
         (cells, rest) = rest.split_at(rest.partition_point(|(cell_key, _)| cell_key.group == number));
         let labels = labels(plan, group);
-        // Adds a series with a further label, and with those exemplars of the group that belong to it.
+        // Adds a series with an optional extra label. `belongs` selects which of the group's exemplars the series gets.
         let mut push = |label: Option<(&str, f64)>, values, belongs: &dyn Fn(&Candidate) -> bool| {
             let label = label.map(|(name, value)| (name.into(), LabelValue::Float(value.to_bits())));
             let exemplars = merged.exemplars.iter().copied();
@@ -253,8 +254,8 @@ fn values<'a>(plan: &MetricsPlan, cells: impl Iterator<Item = &'a (CellKey, Cell
     values
 }
 
-/// Estimates a quantile from the ascending buckets that have spans. As in Tempo, the exponent is interpolated from the
-/// previous such bucket, however far below it is.
+/// Estimates a quantile from the non-empty buckets, in ascending order. As in Tempo, the exponent is interpolated
+/// between the quantile's bucket and the previous non-empty bucket, however far apart they are.
 fn quantile(quantile: f64, buckets: impl Iterator<Item = (u8, u64)> + Clone) -> f64 {
     let all: u64 = buckets.clone().map(|(_, spans)| spans).sum();
     let mut rank = ((quantile * all as f64).ceil() as u64).max(1);

@@ -12,9 +12,9 @@ const MILLISECOND_NS: u64 = 1_000_000;
 const SECOND_NS: u64 = 1_000_000_000;
 /// A default step gives at least about this many samples.
 const DEFAULT_SAMPLES: u64 = 240;
-/// A default step is a multiple of one of these, in seconds.
+/// The units to which a default step is rounded, in seconds.
 const ROUND_STEPS: [u64; 6] = [3_600, 300, 60, 15, 5, 1];
-/// The default step of a range below a minute is a multiple of this.
+/// For a range shorter than a minute, the default step is a multiple of this.
 const SHORT_STEP_NS: u64 = 50 * MILLISECOND_NS;
 
 /// The time that each sample covers.
@@ -38,8 +38,8 @@ pub(super) struct Steps {
 }
 
 impl Steps {
-    /// Divides a range into steps. Steps end at multiples of their length, so that a moving range keeps its samples.
-    /// The first one ends at or before `start_ns`. A step that ends after `complete_ns` is left out.
+    /// Divides a range into steps. Steps end at multiples of their length, so that the samples stay the same when the
+    /// range moves. The first step ends at or before `start_ns`. A step that ends after `complete_ns` is left out.
     pub(super) fn new(
         start_ns: u64,
         end_ns: u64,
@@ -75,7 +75,7 @@ impl Steps {
         })
     }
 
-    /// Returns the window in which the spans that count must start.
+    /// Returns the window in which a span must start in order to be counted.
     pub(super) fn window(self) -> Window {
         Window {
             start_ns: self.start_ns.saturating_add(1),

@@ -12,11 +12,11 @@ use crate::limits::MAX_METRICS_BYTES;
 
 /// There is one bucket for each bit of an integer.
 pub(super) const BUCKETS: usize = 64;
-/// About what a cell takes in a hash table that has just grown.
+/// The approximate memory of a cell, in a hash table that has just grown.
 const CELL_BYTES: usize = 56;
-/// About what a group takes in such a table, without its values.
+/// The approximate memory of a group without its values, in a hash table that has just grown.
 const GROUP_BYTES: usize = 96;
-/// What a text takes besides its content.
+/// The memory overhead of a text, apart from its content.
 const TEXT_BYTES: usize = 32;
 
 /// The value of a label.
@@ -66,7 +66,7 @@ impl std::fmt::Display for LabelValue {
 pub(super) struct CellKey {
     pub(super) group: u32,
     pub(super) step: u16,
-    /// The bucket: the operand is at most 2 to this power, and above half of that. It is 0 for a function without
+    /// The bucket `b` holds the operands above 2^(b-1), up to and including 2^b. It is 0 for a function without
     /// buckets.
     pub(super) bucket: u8,
 }
@@ -74,7 +74,7 @@ pub(super) struct CellKey {
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(super) struct Cell {
     pub(super) spans: u64,
-    /// The least or the greatest operand of the spans, or else the sum of their operands.
+    /// The minimum, the maximum or the sum of the spans' operands, depending on the function.
     pub(super) value: f64,
 }
 
@@ -228,7 +228,7 @@ impl<'a> Table<'a> {
                 .is_none_or(|kept| rank(start_ns) <= rank(kept.start_ns))
     }
 
-    /// Keeps the span as the exemplar of its interval, unless that has a better one.
+    /// Keeps the span as the exemplar of its interval, unless the interval already has a better candidate.
     pub(super) fn offer(&mut self, offered: Candidate) {
         let interval = self.interval_of(offered.start_ns);
         let order = |one: Candidate| {
@@ -240,7 +240,7 @@ impl<'a> Table<'a> {
         }
     }
 
-    /// Adds those groups of `partial` whose numbers are `wanted`.
+    /// Adds the groups of `partial` for whose index `wanted` returns true.
     pub(super) fn merge(&mut self, partial: PartialMetrics, wanted: impl Fn(usize) -> bool) {
         let groups = partial.groups.into_iter().enumerate();
         let numbers = Vec::from_iter(groups.map(|(at, values)| wanted(at).then(|| self.group(&values))));

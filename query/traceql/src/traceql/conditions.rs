@@ -361,7 +361,7 @@ impl<'a> Checker<'a> {
     }
 }
 
-/// If `subject` is an id, pads `value` with leading zeros, as the field holds it.
+/// If `subject` is an id, pads `value` with leading zeros to the form in which the field stores it.
 fn with_leading_zeros(subject: &Expression, value: Value) -> Result<Value, &'static str> {
     let (Expression::Property(Property::Stored(fields)), Value::Text(text)) = (subject, &value) else {
         return Ok(value);

@@ -15,7 +15,7 @@ const SYMBOLS: &[&str] = &[
     "&~", "{", "}", "(", ")", ",", "=", ">", "<", "+", "-", "*", "/", "%", "^", "!", "|", "~",
 ];
 
-/// The characters that end a key without quotes, as a space does.
+/// The characters, apart from whitespace, that end an unquoted key.
 pub(super) const KEY_ENDS: &str = "{}()=~!<>&|^,";
 
 #[derive(Debug, Clone, PartialEq)]
@@ -33,7 +33,7 @@ pub(super) enum Token<'a> {
     End,
 }
 
-/// A token and its length, or what was expected.
+/// The result of scanning: a token and its length, or a description of what was expected.
 type Scanned<'a> = Result<(Token<'a>, usize), &'static str>;
 
 /// Returns the tokens with their byte ranges. The last one is [`Token::End`].

@@ -237,7 +237,7 @@ fn compare(stages: &mut Stages<'_>, selection: &Node<'_>, rest: &[Node<'_>]) -> 
     }
     if let [_, start, end] = rest {
         let start_ns = whole_number(stages, start, 0, u64::MAX)?;
-        // As in Tempo, two zeros set no bounds.
+        // As in Tempo, a start and an end that are both zero mean that the window is unbounded.
         if start_ns > 0 || whole_number(stages, end, 0, u64::MAX)? > 0 {
             compare.window = Window {
                 start_ns: start_ns + 1,
@@ -287,7 +287,8 @@ fn hint(stages: &Stages<'_>, node: &Node<'_>, program: &mut MetricsProgram) -> R
             };
             Ok(())
         }
-        // These hints allow an estimate from some of the spans, so the exact result is right whatever their values are.
+        // These hints only permit an estimate from a sample of the spans. They are ignored, because the exact result is
+        // always acceptable.
         (Shape::Leaf(Token::Word("sample" | "span_sample" | "trace_sample")), token) => match token {
             Token::Word("true" | "false") | Token::Int(_) | Token::Float(_) => Ok(()),
             _ => Err(stages.checker.mistyped(value, "true, false or a fraction")),

@@ -185,7 +185,7 @@ impl<'q> Column<'q> {
         (self.present.get(step) && self.histogram(step).is_none()).then(|| self.values[step])
     }
 
-    /// The number of a step that is known to have one.
+    /// Returns the float at `step`. The caller must know that the step has a float sample.
     #[inline]
     pub(super) fn number(&self, step: usize) -> f64 {
         self.values[step]

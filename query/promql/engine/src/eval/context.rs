@@ -19,10 +19,10 @@ use crate::parse::DurationContext;
 use crate::source::Source;
 use crate::value::{Annotation, EvalError, EvalOptions, EvalStats};
 
-/// How much work is done between two checks for cancellation.
+/// The amount of work, in samples read, between two checks for cancellation.
 const WORK_BETWEEN_ABORT_CHECKS: u64 = 4096;
 
-/// The most distinct warnings, and infos, that are kept. The HTTP API shows ten of each.
+/// The maximum number of distinct warnings that are kept, and likewise of infos. The HTTP API shows ten of each.
 const MAX_ANNOTATIONS: usize = 1000;
 
 /// What to do with an expression that is written several times.
@@ -38,7 +38,8 @@ pub(super) enum Repeats {
 pub(super) type Dispatcher = for<'q> fn(&'q Context<'q>, &'q Expr, Grid) -> Result<Vector<'q>, EvalError>;
 
 pub(super) struct Context<'q> {
-    /// Operators evaluate their operands through this pointer, because the dispatcher imports the operators.
+    /// Operators evaluate their operands through this pointer. They can't import the dispatcher, because the dispatcher
+    /// imports them.
     dispatcher: Dispatcher,
     pub(super) source: &'q dyn Source,
     pub(super) options: &'q EvalOptions<'q>,
@@ -57,11 +58,11 @@ pub(super) struct Context<'q> {
     pub(super) memory: Arc<Memory>,
     /// The results of expressions that occur several times in the query.
     pub(super) repeated: RepeatCache<'q>,
-    /// Selectors whose histograms are used only for their totals.
+    /// Selectors whose histograms are used only for their count and sum.
     totals_only: Vec<&'q VectorSelector>,
     /// The parts that the source may evaluate, by the addresses of their expressions.
     parts: HashMap<usize, PushedExpr<'q>>,
-    /// Selectors whose series are used with only some of their labels.
+    /// Selectors for which the query needs only some labels of the series.
     grouped: Vec<Grouped<'q>>,
     work_left: AtomicU64,
     samples_read: AtomicU64,
@@ -129,8 +130,8 @@ impl<'q> Context<'q> {
         }
     }
 
-    /// Returns a context that evaluates another expression within the limits of this one. The source only knows the
-    /// parts of the query, so nothing is pushed down.
+    /// Returns a context that evaluates another expression within the limits of this context. Nothing is pushed down in
+    /// the new context, because the source only knows the parts of the original query.
     pub(super) fn within<'a>(&'a self, expr: &'a Expr) -> Context<'a> {
         let times = (self.start_ms, self.end_ms, self.step_ms);
         Context {
@@ -242,7 +243,7 @@ impl<'q> Context<'q> {
         (self.warnings.take(), self.infos.take())
     }
 
-    /// A range or a step, milliseconds, above zero.
+    /// Resolves a range or a step to milliseconds. Fails unless the result is positive.
     pub(super) fn positive_ms(&self, duration: &DurationValue) -> Result<i64, EvalError> {
         duration
             .resolve_positive_ms(self.durations())
@@ -259,7 +260,7 @@ impl<'q> Context<'q> {
         Ok(Times::new(at_ms, self.offset_ms(offset)?))
     }
 
-    /// An offset, milliseconds; 0 if none was written.
+    /// Resolves an offset to milliseconds. Returns 0 if there is no offset.
     pub(super) fn offset_ms(&self, duration: Option<&DurationValue>) -> Result<i64, EvalError> {
         duration.map_or(Ok(0), |duration| {
             duration
@@ -312,7 +313,8 @@ impl Annotations {
             } else {
                 set.counted.insert(annotation.message().to_owned(), annotation);
             }
-            // Which annotations remain doesn't depend on the order in which threads added them.
+            // Drop the annotation that sorts last, so that the result doesn't depend on the order in which threads add
+            // annotations.
             if set.each.len() > MAX_ANNOTATIONS {
                 set.each.pop_last();
             }

@@ -5,11 +5,12 @@
 pub(super) struct Even {
     /// By how much a window moves from step to step.
     step_ms: i64,
-    /// The last sample of the stretch that was measured.
+    /// The index of the last sample in the current stretch.
     last: usize,
-    /// By how many samples of the stretch a window moves, or 0 if that differs from step to step.
+    /// The number of samples by which a window advances per step within the stretch, or 0 if that number varies.
     stride: usize,
-    /// The first sample after the previous window. It is beyond `last` if that window was not within the stretch.
+    /// The index of the first sample after the previous window. It is greater than `last` if that window was not within
+    /// the stretch.
     end: usize,
 }
 
@@ -24,7 +25,8 @@ impl Even {
         }
     }
 
-    /// Moves to the next window. If that is the previous one shifted by some samples, returns by how many.
+    /// Moves to the next window. If it is the previous window shifted by a fixed number of samples, returns that
+    /// number. Otherwise the caller has to search for the window.
     #[inline(always)]
     pub(super) fn shift(&mut self) -> Option<usize> {
         self.end = self.end.saturating_add(self.stride);
@@ -36,9 +38,9 @@ impl Even {
         self.end = usize::MAX;
     }
 
-    /// Records a window that was found by a search, and has the samples `first..end`. A window counts as within the
-    /// evenly spaced stretch only if the samples just before and after it are in the stretch too. They prove that a
-    /// shifted window has no further samples.
+    /// Records a window that was found by a search, and that has the samples `first..end`. A window counts as within
+    /// the evenly spaced stretch only if the samples just before and after it are in the stretch too. These two
+    /// neighbours prove that a shifted window has no additional samples.
     #[inline(always)]
     pub(super) fn found(&mut self, timestamps: &[i64], first: usize, end: usize) {
         // Each stretch is measured once.
@@ -69,7 +71,7 @@ mod tests {
 
     use super::*;
 
-    /// Checks each shifted window against a search. Returns how many there were.
+    /// Checks each shifted window against the result of a search. Returns the number of shifted windows.
     fn shifted(timestamps: &[i64], step_ms: i64, range_ms: i64) -> usize {
         let mut even = Even::new(step_ms);
         let mut shifts = 0;

@@ -31,7 +31,7 @@ impl Grid {
         }
     }
 
-    /// `start_ms`, and every `step_ms` up to and including `end_ms`.
+    /// Returns a grid with a step at `start_ms`, and then one every `step_ms` up to and including `end_ms`.
     pub(super) fn range(start_ms: i64, end_ms: i64, step_ms: i64, max_steps: u64) -> Result<Grid, EvalError> {
         if end_ms < start_ms {
             return Ok(Grid {
@@ -75,7 +75,8 @@ impl Grid {
         })
     }
 
-    /// The steps of a subquery whose outer query runs on `outer`: absolute multiples of its own step.
+    /// Returns the steps of a subquery whose outer query runs on `outer`. They are the multiples of the subquery's
+    /// step, counted from the epoch.
     pub(super) fn of_subquery(
         step_ms: i64,
         times: Times,
@@ -119,7 +120,7 @@ impl Grid {
         }
     }
 
-    /// When a step is, Unix milliseconds.
+    /// Returns the time of a step, in Unix milliseconds.
     #[inline]
     pub(super) fn time_ms(self, step: usize) -> i64 {
         self.start_ms + self.step_ms * step as i64
@@ -137,8 +138,8 @@ impl Grid {
         }
     }
 
-    /// Returns ascending ranges of steps that include every step which sees one of the samples. A step sees the samples
-    /// that are less than `back_ms` before the time that it looks at, or at most `ahead_ms` after it.
+    /// Returns ascending ranges of steps that include every step whose window contains one of `timestamps`. A step's
+    /// window covers less than `back_ms` before the time that the step reads, and at most `ahead_ms` after it.
     pub(super) fn steps_near(
         self,
         times: Times,
@@ -171,11 +172,11 @@ impl Grid {
         whole.into_iter().chain(stretches)
     }
 
-    /// Returns the first step from `first` on that looks at a time for which `holds` is true. `holds` must then be true
-    /// for all later times too.
+    /// Returns the first step from `first` on that reads a time for which `holds` is true. Once `holds` is true, it
+    /// must be true for all later times too.
     fn first_step(self, times: Times, mut first: usize, holds: impl Fn(i64) -> bool) -> usize {
         let holds = |step| holds(times.reference_ms(self.time_ms(step)));
-        // Most series are there from the first step to the last.
+        // Check `first` before searching, because most series have samples from the first step to the last.
         if first == self.count || holds(first) {
             return first;
         }

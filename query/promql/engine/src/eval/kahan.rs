@@ -43,7 +43,7 @@ impl Sum {
         self.sum + self.compensation
     }
 
-    /// Adds what was summed up elsewhere.
+    /// Adds a sum that was computed separately.
     pub(super) fn merge(&mut self, other: Sum) {
         self.add(other.sum);
         if !self.sum.is_infinite() {
@@ -62,8 +62,8 @@ impl Sum {
     }
 }
 
-/// A mean. It is a compensated sum divided by the count until the sum would overflow, and an incremental mean from then
-/// on.
+/// A mean. It is computed as a compensated sum divided by the count. Once that sum would overflow, it is computed as an
+/// incremental mean instead.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct Mean {
     /// The sum, or the mean once `incremental`.
@@ -212,7 +212,8 @@ mod tests {
         let mut mean = part_of(&[1e100, 2.0]);
         mean.merge(part_of(&[8.0, -1e100]));
         assert_eq!(mean.mean(), 2.5);
-        // The parts have 1.2e308 three times, once and twice, so one sum overflows before they are merged.
+        // The first merge has a part whose own sum has already overflowed. In the second merge, only the combined sum
+        // overflows.
         let mut mean = part_of(&[1.2e308]);
         mean.merge(part_of(&[1.2e308, 1.2e308]));
         assert!((mean.mean() / 1.2e308 - 1.0).abs() < 1e-15);

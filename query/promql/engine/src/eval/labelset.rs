@@ -10,7 +10,8 @@ pub(super) const METRIC_NAME: &str = "__name__";
 /// The label that holds a classic histogram's bucket bound.
 pub(super) const BUCKET: &str = "le";
 
-/// Whether a label describes the metric and not the series: operations that change what a value means drop these.
+/// Whether a label describes the metric rather than the series. Operations that change the meaning of a value drop
+/// these labels.
 pub(super) fn is_metadata(name: &[u8]) -> bool {
     matches!(name, b"__name__" | b"__type__" | b"__unit__")
 }

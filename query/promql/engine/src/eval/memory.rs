@@ -8,7 +8,8 @@ use quorate_series::Labels;
 use crate::source::Reservation;
 use crate::value::{EvalError, LimitKind};
 
-/// What all threads of an evaluation hold now, and the limits. Buffers hold a [`Charge`] for as long as they live.
+/// The memory that all threads of an evaluation currently hold, and its limits. Each buffer holds a [`Charge`] for as
+/// long as it lives.
 #[derive(Debug)]
 pub(super) struct Memory {
     max_bytes: u64,
@@ -17,7 +18,7 @@ pub(super) struct Memory {
     samples: AtomicU64,
     peak_bytes: AtomicU64,
     peak_samples: AtomicU64,
-    /// The reservation in the memory that this evaluation shares with others.
+    /// This evaluation's reservation in the memory that it shares with other evaluations.
     reservation: Option<Arc<dyn Reservation>>,
 }
 
@@ -85,7 +86,7 @@ impl Memory {
     }
 }
 
-/// Adds to what is held unless it would be more than `max`.
+/// Adds `more` to `held` and updates `peak`, unless the total would exceed `max`. Returns whether the amount was added.
 fn take(held: &AtomicU64, peak: &AtomicU64, more: u64, max: u64) -> bool {
     if more == 0 {
         return true;
@@ -129,7 +130,7 @@ impl Charge<'_> {
         }
     }
 
-    /// Accounts for this much instead of what was accounted for before.
+    /// Replaces the amounts of this charge with `bytes` and `samples`.
     pub(super) fn replace(&mut self, bytes: usize, samples: usize) -> Result<(), EvalError> {
         if (bytes as u64, samples as u64) == (self.bytes, self.samples) {
             return Ok(());
@@ -138,7 +139,7 @@ impl Charge<'_> {
         self.grow(bytes, samples)
     }
 
-    /// Converts this charge, which must be of `memory`, into one that doesn't borrow from the evaluation.
+    /// Converts this charge into one that doesn't borrow from the evaluation. The charge must belong to `memory`.
     pub(super) fn held(mut self, memory: &Arc<Memory>) -> Held {
         Held {
             memory: Arc::clone(memory),
@@ -179,7 +180,7 @@ impl Drop for Held {
 
 /// How many bytes label sets take in memory.
 pub(super) fn labels_bytes(labels: &[Labels]) -> usize {
-    // The handle, and the shared block's counters.
+    // Each label set also takes its handle, and the reference counts of its shared allocation.
     let overhead = size_of::<Labels>() + 16;
     labels.iter().map(|set| set.as_bytes().len() + overhead).sum()
 }

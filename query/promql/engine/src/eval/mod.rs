@@ -202,7 +202,7 @@ fn sample(
     })
 }
 
-/// The samples of a range vector, as they are.
+/// Returns the raw samples of a range vector.
 fn raw_matrix<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Vec<MatrixSeries>, EvalError> {
     let mut input = RangeVector::open(ctx, expr, grid, None)?;
     let (start_ms, end_ms) = input.bounds_ms(grid.time_ms(0));

@@ -14,7 +14,7 @@ use crate::value::EvalError;
 #[derive(Debug)]
 pub(super) struct Packed<'q> {
     numbers: Sparse<f64>,
-    /// The histogram samples. If a step has both a histogram and a number, the histogram counts.
+    /// The histogram samples. If a step has both a histogram and a number, the histogram takes precedence.
     histograms: HistogramSlots,
     /// As [`Column::loses_metadata`].
     pub(super) loses_metadata: bool,
@@ -50,7 +50,7 @@ impl<'q> Packed<'q> {
         self.numbers.account_as_samples(&mut self.charge)
     }
 
-    /// Takes over a column's sample at a step, if it has one there.
+    /// Copies the sample at `step` from a column, if the column has one there.
     pub(super) fn take_sample(&mut self, step: usize, from: &Column<'_>) -> Result<(), EvalError> {
         from.cell(step).map_or(Ok(()), |cell| self.set_cell(step, cell))
     }
@@ -106,7 +106,7 @@ impl<'q> Packed<'q> {
         number.into_iter().chain(histogram).min()
     }
 
-    /// Adds all samples to a column that has none at their steps.
+    /// Adds all samples to `out`, which must have no samples at these steps.
     pub(super) fn add_to(&self, out: &mut Column<'_>) -> Result<(), EvalError> {
         self.numbers
             .for_each_run(|run, values| out.add_run(run).copy_from_slice(values));

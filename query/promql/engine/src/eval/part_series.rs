@@ -10,7 +10,7 @@ use crate::part::PartSeries;
 use crate::source::SourceError;
 use crate::value::EvalError;
 
-/// Takes the series of a part's result, one by one.
+/// A callback that receives the series of a part's result, one by one.
 pub(super) type Emit<'e> = &'e mut dyn FnMut(PartSeries) -> Result<(), EvalError>;
 
 /// The error of a source that can't evaluate a part from its own series alone. The caller then reads the series

@@ -18,7 +18,7 @@ pub fn quantile(phi: f64, values: &mut [f64]) -> f64 {
             let (_, &mut lower, above) = if values.iter().any(|value| value.is_nan()) {
                 values.select_nth_unstable_by(rank.lower, nan_first)
             } else {
-                // The same order, without branches.
+                // Without NaN, `total_cmp` gives the same order as `nan_first`, and needs no branches.
                 values.select_nth_unstable_by(rank.lower, f64::total_cmp)
             };
             rank.interpolate(lower, above.iter().copied().min_by(nan_first))
@@ -44,7 +44,7 @@ struct Rank {
 
 impl Rank {
     /// Returns the rank of φ among `count` values. If φ is out of range or there are no values, there is no rank, and
-    /// `Err` holds the quantile.
+    /// `Err` holds the value to return as the quantile.
     fn of(phi: f64, count: usize) -> Result<Rank, f64> {
         if count == 0 || phi.is_nan() {
             return Err(f64::NAN);
@@ -88,7 +88,8 @@ impl SlidingQuantile {
     pub(super) fn quantile(&mut self, phi: f64, all: &[f64], window: Range<usize>) -> f64 {
         let left = self.window.start..window.start.min(self.window.end);
         let entered = self.window.end.max(window.start)..window.end;
-        // Keeping the values sorted pays if that takes fewer moves than finding the quantile from scratch.
+        // Updating the sorted values is worthwhile only if that takes fewer moves than finding the quantile from
+        // scratch.
         let overlaps = (left.len() + entered.len()) * 4 <= window.len();
         self.window = window.clone();
         if !overlaps {

@@ -42,8 +42,8 @@ pub(super) fn relabel<'q>(
     labels: Vec<Labels>,
     columns: impl Columns<'q> + 'q,
 ) -> Result<Vector<'q>, EvalError> {
-    // Strictly ascending labels are distinct, so nothing has to be hashed. This is the usual case when the series of
-    // one metric only lose its name.
+    // Strictly ascending labels are distinct, so nothing has to be hashed. This is the usual case when all series
+    // belong to one metric, and only the metric name is dropped.
     if labels.is_sorted_by(|one, next| one < next) {
         return Vector::new(&ctx.memory, labels, columns);
     }
@@ -76,7 +76,8 @@ pub(super) fn relabel<'q>(
 }
 
 /// Merges input series with equal labels, which are the *parts* of the merged series. A merged series is returned when
-/// its last part has been read. The part with the earliest sample decides whether it keeps its name.
+/// its last part has been read. The part with the earliest sample decides whether the merged series keeps its metric
+/// name.
 struct Joined<'q, C> {
     ctx: &'q Context<'q>,
     columns: C,

@@ -55,7 +55,7 @@ impl<'q> RepeatCache<'q> {
         self.vector(expr).is_some()
     }
 
-    /// Whether the samples of a range selector serve several functions.
+    /// Whether a range selector occurs several times, so that its samples are cached.
     pub(super) fn has_range(&self, expr: &Expr) -> bool {
         self.range(expr).is_some()
     }
@@ -73,7 +73,7 @@ impl<'q> RepeatCache<'q> {
 
 /// The cache entry of one repeated expression.
 pub(super) struct Entry<'q, K> {
-    /// The occurrence that is evaluated for all of them.
+    /// The occurrence that is evaluated. All other occurrences reuse its result.
     pub(super) first: &'q Expr,
     state: Mutex<State<K>>,
 }

@@ -16,7 +16,7 @@ use crate::value::EvalError;
 pub(super) enum Scalar<'q> {
     /// One number for all steps.
     Constant(f64),
-    /// One for each step.
+    /// A separate number for each step.
     Steps(StepValues<'q>),
 }
 

@@ -106,7 +106,7 @@ impl<'q> Worker<'q> for Instants<'q> {
         let samples = self.reader.read(cursor)?;
         let timestamps = samples.timestamps.as_slice();
         self.ctx.work(self.grid.count)?;
-        // How many samples are not after the step.
+        // The number of samples at or before the current step.
         let mut past = 0;
         let near = self
             .grid

@@ -35,7 +35,7 @@ pub(super) struct Selected<'q> {
 /// Reads the samples of one series after the other.
 pub(super) struct Reader<'q> {
     ctx: &'q Context<'q>,
-    /// Whether nothing but count and sum of histograms is used.
+    /// Whether only the count and the sum of histograms are used.
     totals_only: bool,
     /// Whether the samples have yet to be counted in the query's statistics. It is false when cached samples are
     /// reused.

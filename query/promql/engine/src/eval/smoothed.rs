@@ -43,7 +43,7 @@ struct Smoothed<'q> {
     times: Times,
     /// Where the selector was written.
     span: Span,
-    /// The labels of the series to come.
+    /// The labels of the series that have not been read yet.
     labels: std::vec::IntoIter<Labels>,
 }
 
@@ -100,7 +100,8 @@ impl<'q> Columns<'q> for Smoothed<'q> {
 }
 
 impl Smoothed<'_> {
-    /// The value between two samples; if they are of different kinds, there is none, and a warning is added.
+    /// Returns the interpolated value between two samples. If one is a float and the other a histogram, returns `None`
+    /// and adds a warning.
     fn between_points(
         &self,
         (from_ms, from): &(i64, Cell),

@@ -6,7 +6,7 @@ use super::bits::{Bits, has_step, mask_of, runs_in, steps_in};
 use super::memory::Charge;
 use crate::value::EvalError;
 
-/// What the allocator adds to each allocation.
+/// The allocator's overhead for each allocation.
 const ALLOCATION_BYTES: usize = 16;
 
 /// A map from steps to values. Steps are grouped into *words* of 64, as in `Bits`. The values of one word are adjacent
@@ -61,7 +61,7 @@ impl<T> Sparse<T> {
     /// Returns the index at which the block of a word is, or would be inserted.
     #[inline]
     fn find(&self, word: usize) -> Result<usize, usize> {
-        // Most series have no gaps.
+        // Guess the position first. The guess is right if the series has no gaps, which is true of most series.
         let guess = word.wrapping_sub(self.blocks.first().map_or(0, |block| block.word));
         match self.blocks.get(guess) {
             Some(block) if block.word == word => Ok(guess),
@@ -142,7 +142,7 @@ impl<T> Sparse<T> {
 
 impl<T: Default> Sparse<T> {
     /// Returns the values of one or more adjacent steps of one word, and the mask of the steps that already had a
-    /// value. The others get the default.
+    /// value. Steps without a value are set to the default.
     #[inline]
     pub(super) fn run_mut(&mut self, run: &Range<usize>) -> (&mut [T], u64) {
         let word = run.start / 64;
@@ -157,7 +157,8 @@ impl<T: Default> Sparse<T> {
         (&mut block.values[value_index..][..run.len()], had)
     }
 
-    /// The value of a step, and whether it had one. If not, it gets the default.
+    /// Returns the value of a step, and whether the step already had a value. A step without a value is set to the
+    /// default.
     #[inline]
     pub(super) fn slot(&mut self, step: usize) -> (&mut T, bool) {
         let (values, had) = self.run_mut(&(step..step + 1));
@@ -210,7 +211,8 @@ pub(super) fn grow<T>(items: &mut Vec<T>, more: usize) -> usize {
 }
 
 impl SparseSet {
-    /// Adds the steps of a word. Returns those of them that were members already.
+    /// Adds the steps in `mask`, which belong to one word. Returns the mask of those steps that were already in the
+    /// set.
     pub(super) fn mark(&mut self, word: usize, mask: u64) -> u64 {
         runs_in(word, mask).fold(0, |had, run| had | self.run_mut(&run).1)
     }

@@ -5,7 +5,7 @@ use crate::ast::{Boundary, Expr};
 use crate::check_height;
 use crate::value::EvalError;
 
-/// Times beyond this, in milliseconds, are refused: room is left for ranges and offsets to be added.
+/// The largest accepted time, in milliseconds. It leaves room to add ranges and offsets without overflow.
 const MAX_TIME_MS: i64 = i64::MAX / 4;
 
 /// Refuses what can't be evaluated safely.
@@ -22,7 +22,7 @@ pub(super) fn check(expr: &Expr, times_ms: &[i64]) -> Result<(), EvalError> {
     check_boundaries(expr)
 }
 
-/// Refuses `anchored` and `smoothed` where they mean nothing.
+/// Refuses `anchored` and `smoothed` in positions where they have no meaning.
 fn check_boundaries(expr: &Expr) -> Result<(), EvalError> {
     match expr {
         Expr::Call(call) => range::check_call(call)?,

@@ -57,7 +57,8 @@ impl<'q> Vector<'q> {
         self.columns.next(out)
     }
 
-    /// The series in the order of their labels. Unless they come in that order, all are held in memory.
+    /// Returns the vector with its series sorted by labels. Unless they are sorted already, this holds all series in
+    /// memory.
     #[inline(never)]
     pub(super) fn sorted(mut self, memory: &'q Memory, steps: usize) -> Result<Vector<'q>, EvalError> {
         if self.labels.is_sorted() {
@@ -74,7 +75,7 @@ impl<'q> Vector<'q> {
         Vector::new(memory, labels, Ready::new(columns))
     }
 
-    /// Takes the labels away from the columns.
+    /// Splits the vector into its labels and its columns.
     pub(super) fn split(self) -> (Vec<Labels>, Unlabelled<'q>) {
         (
             self.labels,

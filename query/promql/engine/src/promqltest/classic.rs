@@ -19,7 +19,7 @@ struct Classic {
     sum: f64,
 }
 
-/// The native histograms of the classic ones among `loaded`.
+/// Converts the classic histograms in `loaded` to native histograms.
 pub(super) fn as_native(loaded: &[(Labels, SampleColumns)]) -> Result<Vec<(Labels, SampleColumns)>> {
     let mut histograms: BTreeMap<Labels, BTreeMap<i64, Classic>> = BTreeMap::new();
     for (labels, samples) in loaded {
@@ -36,7 +36,7 @@ pub(super) fn as_native(loaded: &[(Labels, SampleColumns)]) -> Result<Vec<(Label
             match part {
                 ClassicSeries::Bucket(bound) => {
                     let position = classic.buckets.partition_point(|(other, _)| *other < bound);
-                    // One bound may be written in several ways. Only the first such series counts.
+                    // Several series may spell the same bound differently. Only the first of them is used.
                     if classic
                         .buckets
                         .get(position)
@@ -68,7 +68,8 @@ enum ClassicSeries {
     Sum,
 }
 
-/// Returns the labels of the native histogram that a series belongs to, and which part of it the series is.
+/// Returns the labels of the native histogram that a series belongs to, and whether the series is a bucket, the count
+/// or the sum.
 fn part_of(labels: &Labels) -> Option<(Labels, ClassicSeries)> {
     let name = labels.get("__name__")?;
     let (base, part) = if let Some(base) = name.strip_suffix("_bucket") {

@@ -15,7 +15,7 @@ use crate::value::{Annotation, Evaluated, MatrixSeries, Value, VectorSample};
 /// Relative difference that Prometheus's own tests allow.
 const EPSILON: f64 = 1e-6;
 
-/// Whether the values are the same but for rounding.
+/// Whether the values are equal apart from rounding errors.
 fn almost_equal(a: f64, b: f64) -> bool {
     let is_stale = |value: f64| value.to_bits() == STALE_NAN_BITS;
     if is_stale(a) || is_stale(b) {

@@ -8,7 +8,8 @@ use quorate_series::{Histogram, Labels, SampleColumns};
 use super::{ScriptError, TestStorage, all_match};
 use crate::source::{SelectRequest, SeriesCursor, Source, SourceError};
 
-/// The samples of a series in columns, so that a rule over a month of them copies them quickly.
+/// The samples of a series. They are stored in columns, so that copying them is fast even for a rule that reads a
+/// month.
 #[derive(Default, Debug)]
 struct Series {
     timestamps: Vec<i64>,

@@ -1,7 +1,8 @@
-//! Runs Prometheus's own kind of test scripts: `clear`, `load`, `eval instant`, `eval range` and what each must give.
+//! Runs test scripts in Prometheus's format: `clear`, `load`, and `eval instant` and `eval range` with their expected
+//! results.
 //!
-//! As Prometheus's runner does, each instant query is also asked as a range query around its time, and with every
-//! selector pinned by `@` at other times: up to twelve queries for one line of a script.
+//! As in Prometheus's runner, each instant query is also run as a range query around its time, and at other times with
+//! every selector pinned by `@`. That makes up to twelve queries for one line of a script.
 
 mod classic;
 mod compare;
@@ -33,7 +34,7 @@ use script::{Command, Eval, Load, read_script};
 /// The most samples a query may hold, as in Prometheus's own runs.
 const MAX_SAMPLES: u64 = 10_000;
 
-/// Where the samples of a script go and where its queries read.
+/// The storage that a script loads its samples into, and that its queries read from.
 pub trait TestStorage {
     /// Forgets all series.
     fn clear(&mut self) -> std::result::Result<(), ScriptError>;
@@ -140,7 +141,8 @@ fn run_load(load: &Load, storage: &mut dyn TestStorage, histograms: &mut Vec<Lab
     Ok(())
 }
 
-/// The samples that a `load` adds. A series that is described twice has the later samples only.
+/// Returns the samples that a `load` adds. If a series is described twice, the later description replaces the earlier
+/// one.
 fn samples_of(load: &Load) -> Result<Vec<(Labels, SampleColumns)>> {
     let mut loaded: BTreeMap<Labels, SampleColumns> = BTreeMap::new();
     for (series, offsets_ms) in &load.series {

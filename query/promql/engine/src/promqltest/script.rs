@@ -83,7 +83,7 @@ pub(super) struct Expect {
     pub(super) fail_text: Option<Pattern>,
     pub(super) warnings: Vec<Pattern>,
     pub(super) infos: Vec<Pattern>,
-    /// Any warning will do (`eval_warn`, `expect warn`).
+    /// Whether the query must give at least one warning, with any text (`eval_warn`, `expect warn`).
     pub(super) some_warning: bool,
     pub(super) some_info: bool,
     pub(super) no_warning: bool,

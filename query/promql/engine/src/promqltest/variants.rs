@@ -24,7 +24,8 @@ pub(super) fn other_times(at_ms: i64) -> Vec<i64> {
     }
 }
 
-/// Whether the query asks for its own start, end, range or step, and so differs when asked as a range.
+/// Whether the query uses its own start, end, range or step, so that its result changes when it is run as a range
+/// query.
 pub(super) fn depends_on_range(expr: &Expr) -> bool {
     let own = match expr {
         Expr::Call(call) => call.func.facts.time == TimeUse::Query,

@@ -1,5 +1,6 @@
-//! Runs Prometheus's own kind of test scripts: the ones in `tests/scripts`, and the ones of a directory given by the
-//! environment variable `QUORATE_PROMQLTEST_DIR`, for which it reports how many evaluations pass, by file and class.
+//! Runs test scripts in Prometheus's format: those in `tests/scripts`, and those in the directory that the environment
+//! variable `QUORATE_PROMQLTEST_DIR` names. For that directory, it reports how many evaluations pass, by file and
+//! class.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ use quorate_query::promqltest::{Memory, Outcome, Settings, Shards, TestStorage, 
 /// The number of simulated shards.
 const SHARDS: usize = 8;
 
-/// What an evaluation needs, as the reports of Prometheus's conformance count it.
+/// The features that an evaluation needs. Reports of conformance with Prometheus count evaluations by these classes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Class {
     Float,

@@ -88,7 +88,7 @@ pub(crate) const LABELS: [(&str, &str, &str); 10] = [
     ("h", "1", "2"),
 ];
 
-/// A storage with those samples of the inclusive window, in milliseconds.
+/// Returns a storage with the samples of `series` from `start_ms` to `end_ms`, inclusive.
 pub(crate) fn storage(series: &Series, start_ms: i64, end_ms: i64) -> Memory {
     let labels = LABELS.iter().map(|(name, a, b)| {
         let third = if *name == "h" { "le" } else { "b" };

@@ -1,5 +1,5 @@
-//! What must be known about a function besides its signature. `tests/functions.rs` checks each of these facts for every
-//! function.
+//! The properties of a function, apart from its signature, that planning relies on. `tests/functions.rs` checks each of
+//! these facts for every function.
 
 use crate::ast::Boundary;
 
@@ -26,16 +26,16 @@ pub struct Facts {
 /// Which series a function gives.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Results {
-    /// One result for each series of the argument, which depends on no other series. So it can be evaluated wherever
-    /// the series is.
+    /// One result for each series of the argument, computed from that series alone. So the function can be evaluated on
+    /// the shard that holds the series.
     Each {
         /// Whether the metric's name stays, because the result is one of the series' own samples.
         keeps_name: bool,
     },
-    /// One result for each series of the first argument, without its name. It depends on other series or on the series'
-    /// past, and is evaluated by the node that has the query.
+    /// One result for each series of the first argument, without the metric name. The result depends on other series or
+    /// on the series' past, so the querying node evaluates the function.
     Compared,
-    /// A single series, or a scalar, whatever the order of the argument's series.
+    /// A single series or a scalar, which doesn't depend on the order of the argument's series.
     One,
     /// The series of the argument with other labels, which may merge some of them.
     Relabelled,

@@ -69,8 +69,10 @@ fn grid_of(start_ms: i64, step_ms: i64, count: usize) -> Result<Grid, EvalError>
     Grid::of(start_ms, step_ms, count).ok_or_else(out_of_range)
 }
 
-/// Returns the values of the wanted series at `points`, by their labels without the metric's name. A missing value is
-/// NaN. A point at which the expression fails becomes a gap. Such points are found by halving the range, which takes at
+/// Returns the values of the wanted series at `points`, keyed by their labels without the metric's name. A missing
+/// value is NaN.
+///
+/// A point at which the evaluation fails becomes a gap. Such points are found by bisecting the range, which takes at
 /// most two evaluations for each point.
 fn at_points<'a>(
     ctx: &'a Context<'a>,
@@ -241,7 +243,7 @@ impl<'q> Results<'q> {
         }
     }
 
-    /// Evaluates the argument at the steps. Series are known by their labels without the metric's name.
+    /// Evaluates the argument at the steps. Series are identified by their labels without the metric's name.
     fn observe<'a>(
         &self,
         ctx: &'a Context<'a>,
@@ -276,7 +278,8 @@ impl<'q> Results<'q> {
     }
 }
 
-/// The fits from the source, or else from the history of all series together.
+/// Returns the fits that the source provides. If it provides none, computes them from one evaluation of the history of
+/// all series.
 fn fits(ctx: &Context<'_>, request: &FitRequest<'_>) -> Result<Fits, EvalError> {
     let FitRequest { series, ends, .. } = *request;
     if series.is_empty() {

@@ -1,7 +1,7 @@
 //! The arithmetic of classic histograms.
 
-/// Counts whose relative difference is at most this are equal. Such differences come from rounding in sums over
-/// buckets.
+/// Two counts are treated as equal if their relative difference is at most this. Such differences come from rounding in
+/// sums over buckets.
 const SMALL_DELTA: f64 = 1e-12;
 
 /// One bucket of a classic histogram.
@@ -43,7 +43,8 @@ pub(super) fn quantile(phi: f64, buckets: &mut Vec<Bucket>) -> (f64, Option<Forc
     (interpolate(phi, buckets), forced)
 }
 
-/// The value below which a share `phi` of the observations is, if they are spread evenly within their bucket.
+/// Returns the value below which the fraction `phi` of the observations lies, assuming that they are spread evenly
+/// within each bucket.
 fn interpolate(phi: f64, buckets: &[Bucket]) -> f64 {
     let [below @ .., top] = buckets else {
         return f64::NAN;
@@ -52,7 +53,7 @@ fn interpolate(phi: f64, buckets: &[Bucket]) -> f64 {
         return f64::NAN;
     };
     let mut rank = phi * top.count;
-    // Bisect as Go's `sort.Search` does. The method matters if a count is NaN.
+    // Bisect exactly as Go's `sort.Search` does, because the order of the probes affects the result if a count is NaN.
     let reaches = |bucket: &Bucket| bucket.count >= rank;
     let index = below.partition_point(|bucket| !reaches(bucket));
     let Some(bucket) = below.get(index) else {
@@ -71,7 +72,8 @@ fn interpolate(phi: f64, buckets: &[Bucket]) -> f64 {
     start + (bucket.upper_bound - start) * (rank / count)
 }
 
-/// The share of the observations between two values. Reorders and merges the buckets, of which there is at least one.
+/// Returns the fraction of the observations that lie between two values. Reorders and merges the buckets, of which
+/// there must be at least one.
 pub(super) fn fraction(lower: f64, upper: f64, buckets: &mut Vec<Bucket>) -> f64 {
     if !sort_and_merge(buckets) {
         return f64::NAN;
@@ -97,7 +99,7 @@ fn rank_of(value: f64, buckets: &[Bucket]) -> f64 {
             return rank;
         }
         if bucket.upper_bound > value {
-            // If the first bucket has no lower bound, the distribution of its observations is unknown.
+            // A first bucket without a lower bound can't be interpolated, so count all its observations.
             if lower_bound == f64::NEG_INFINITY {
                 return bucket.count;
             }
@@ -127,8 +129,8 @@ fn sort_and_merge(buckets: &mut Vec<Bucket>) -> bool {
     true
 }
 
-/// Raises counts that are below the bucket before. Tiny differences in either direction are rounding errors and get no
-/// annotation.
+/// Raises each count that is lower than the count of the previous bucket. Tiny differences in either direction are
+/// rounding errors, and get no annotation.
 fn force_monotonic(buckets: &mut [Bucket]) -> Option<Forced> {
     let mut forced: Option<Forced> = None;
     let mut previous = buckets.first()?.count;
@@ -228,7 +230,7 @@ mod tests {
         assert_eq!(between(f64::NEG_INFINITY, INF), 1.0);
         assert_eq!(between(2.0, 1.0), 0.0);
         assert_eq!(between(1.0, 5.0), 0.5);
-        // Below zero there is nothing, and half of the first bucket is below 0.5.
+        // No observation is below zero, and half of the first bucket's observations are below 0.5.
         assert_eq!(between(-3.0, 0.5), 0.125);
         assert_eq!(between(0.5, 1.0), 0.125);
     }

@@ -18,7 +18,7 @@ const DAYS_PER_ERA: i64 = 146_097;
 const GO_ZERO_TO_EPOCH_SECONDS: i128 =
     (292_277_022_400 / 400 * DAYS_PER_ERA as i128 + 719_468) * SECONDS_PER_DAY as i128;
 
-/// A point in time, taken apart.
+/// A point in time, split into its calendar fields.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Date {
     year: i64,
@@ -41,7 +41,7 @@ impl Date {
         let days = since_epoch.div_euclid(i128::from(SECONDS_PER_DAY)) as i64;
         let second_of_day = since_epoch.rem_euclid(i128::from(SECONDS_PER_DAY)) as i64;
 
-        // Years that begin in March end with the leap day.
+        // Count years from March, so that the leap day is the last day of a year.
         let since_march_0 = days + 719_468;
         let era = since_march_0.div_euclid(DAYS_PER_ERA);
         let day_of_era = since_march_0.rem_euclid(DAYS_PER_ERA);
@@ -135,7 +135,7 @@ struct StepDates {
 impl<'q> Columns<'q> for StepDates {
     fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         for step in 0..self.grid.count {
-            // Prometheus cuts milliseconds towards zero.
+            // Like Prometheus, truncate the milliseconds towards zero.
             let seconds = self.grid.time_ms(step) / 1000;
             out.set(step, (self.part)(Date::from_epoch_seconds(seconds)) as f64);
         }

@@ -139,7 +139,7 @@ trait OfHistogram {
         span: Span,
     ) -> Option<f64>;
 
-    /// Is called once all histograms are done.
+    /// Called after all histograms have been processed.
     fn finish(&mut self, span: Span) {
         let _ = span;
     }
@@ -240,9 +240,9 @@ impl OfHistogram for Quantiles<'_> {
     }
 }
 
-/// Assembles each classic histogram from its series, and computes `function` for it and for native histograms. A native
-/// histogram and the buckets of a classic one belong together if they differ in nothing but `le`. `outputs` returns the
-/// labels of a histogram's results.
+/// Assembles each classic histogram from its bucket series, and computes `function` for classic and native histograms.
+/// A native histogram and classic bucket series count as the same histogram if their labels differ only in `le`.
+/// `outputs` returns the labels of a histogram's results.
 fn over_histograms<'q>(
     ctx: &'q Context<'q>,
     argument: &'q Expr,
@@ -271,7 +271,8 @@ fn over_histograms<'q>(
         series.push((histogram, bound));
     }
     drop(ids);
-    // A histogram is complete once its last series is read, so results are returned in that order.
+    // Return the results in the order of each histogram's last input series, because a histogram is complete once that
+    // series has been read.
     let mut order: Vec<usize> = (0..labels.len()).collect();
     order.sort_by_key(|histogram| last_series[*histogram]);
     let out_labels = order
@@ -311,7 +312,7 @@ fn parse_bound(text: &str) -> Option<f64> {
     }
 }
 
-/// What was read of a histogram.
+/// The input series of one histogram that have been read so far.
 #[derive(Default)]
 struct HistogramInput<'q> {
     /// Bounds and counts of a classic histogram's buckets.
@@ -324,7 +325,7 @@ struct Histograms<'q, F> {
     ctx: &'q Context<'q>,
     span: Span,
     input: Vector<'q>,
-    /// For each series of `input`, its histogram and its bound, if it is a bucket.
+    /// For each series of `input`: the index of its histogram, and the upper bound if the series is a classic bucket.
     series: Vec<(usize, Option<f64>)>,
     /// How many results a histogram has.
     outputs: usize,
@@ -334,7 +335,7 @@ struct Histograms<'q, F> {
     pending: Vec<HistogramInput<'q>>,
     /// For each histogram, the labels of its series without `le`.
     labels: Vec<Labels>,
-    /// The histogram whose results are asked for.
+    /// The histogram whose results are currently being returned.
     current: HistogramInput<'q>,
     function: F,
     next_series: usize,

@@ -21,7 +21,7 @@ use crate::value::EvalError;
 /// The labels that match a series with its info series.
 const IDENTIFYING: [&str; 2] = ["instance", "job"];
 
-/// The info series if the query names none.
+/// The name of the info metric that is used if the query names none.
 const TARGET_INFO: &str = "target_info";
 
 /// Evaluates the function. Which info series is current changes with time, so all of them are read first.
@@ -218,7 +218,7 @@ struct Infos<'q> {
     labels: Vec<Labels>,
     /// The groups, by their identifying labels.
     by_identity: HashMap<Labels, Vec<usize>>,
-    /// For each group and step, the current series, which is the one with the newest sample, and that sample's time.
+    /// For each group and step: the index of the series with the newest sample, and the time of that sample.
     current: Vec<Sparse<(usize, i64)>>,
     _charge: Charge<'q>,
 }
@@ -336,8 +336,8 @@ fn identity(labels: &Labels) -> Labels {
     only(labels, &IDENTIFYING.map(str::to_owned))
 }
 
-/// Returns the times at which the described series are read, from the `@` and `offset` of the first selector and of the
-/// subqueries around it.
+/// Returns the times at which the series of the first argument are read. They follow from the `@` and `offset` of its
+/// first selector, and of the subqueries around that selector.
 fn reference_times(ctx: &Context<'_>, described: &Expr) -> Result<Times, EvalError> {
     let mut times = Times::new(None, 0);
     let mut open = vec![(described, times)];

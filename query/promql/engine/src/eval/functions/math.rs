@@ -44,15 +44,16 @@ pub(super) fn of_one_number(function: NumberFunction) -> fn(f64) -> f64 {
     }
 }
 
-/// From this value on, sqrt(x² + 1) and sqrt(x² - 1) round to x. The standard library adds the root to x, which
-/// overflows for very large values.
+/// From this value on, sqrt(x² + 1) and sqrt(x² - 1) round to x. Larger values get their own formula, because the
+/// standard library adds the root to x, which can overflow.
 const ROOT_IS_ITSELF: f64 = 268_435_456.0;
 
 fn asinh(value: f64) -> f64 {
     if value.abs() > ROOT_IS_ITSELF {
         return (value.abs().ln() + LN_2).copysign(value);
     }
-    // `f64::asinh` calls `hypot`, whose newest version would keep the program from starting with a glibc before 2.35.
+    // Avoid `f64::asinh`. It calls `hypot`, whose newest symbol version would keep the program from starting with a
+    // glibc before 2.35.
     let square = value * value;
     (value.abs() + square / (1.0 + (1.0 + square).sqrt()))
         .ln_1p()

@@ -1,4 +1,4 @@
-//! Functions that give vectors, except those over windows.
+//! The functions that return vectors, except for the functions of range vectors.
 
 mod absent;
 mod baseline;
@@ -54,7 +54,8 @@ pub(super) fn call<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Resu
     }
 }
 
-// This is not inlined. Chains of functions recurse through the caller, whose stack frame would grow by this one's size.
+// This function is not inlined, because nested calls recurse through its caller, and inlining would enlarge the
+// caller's stack frame.
 #[inline(never)]
 fn of_vector<'q>(
     ctx: &'q Context<'q>,
@@ -137,8 +138,8 @@ fn timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vec
     nameless(ctx, labels, mapped)
 }
 
-/// `start_timestamp(vector)`: the start timestamps of a selector's samples. Other expressions have none, nor do
-/// selectors if the feature is off.
+/// `start_timestamp(vector)`: returns the start timestamps of a selector's samples. The result is empty for any other
+/// expression, or if the feature is off.
 fn start_timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Result<Vector<'q>, EvalError> {
     let argument = &call.args[0];
     if let Expr::VectorSelector(selector) = argument.without_parens() {
@@ -149,7 +150,7 @@ fn start_timestamp<'q>(ctx: &'q Context<'q>, call: &'q Call, grid: Grid) -> Resu
         let (labels, columns) = starts.split();
         return nameless(ctx, labels, columns);
     }
-    // An error in the argument must still be reported.
+    // The result is empty, but evaluate the argument anyway, because its errors must still be reported.
     let mut vector = ctx.vector(argument, grid)?;
     let mut scratch = Column::new(&ctx.memory, grid.count)?;
     for _ in 0..vector.labels.len() {

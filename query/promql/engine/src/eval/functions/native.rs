@@ -17,7 +17,7 @@ pub(super) fn of_one_histogram(function: HistogramFunction) -> fn(&Histogram) ->
     }
 }
 
-/// The variance, if all observations were in the middle of their buckets.
+/// Returns the variance, assuming that each observation lies in the middle of its bucket.
 fn variance(histogram: &Histogram) -> f64 {
     let mean = histogram.sum / histogram.count;
     let mut squares = Sum::default();
@@ -36,8 +36,8 @@ fn variance(histogram: &Histogram) -> f64 {
     squares.total() / histogram.count
 }
 
-/// Cuts a bucket that contains zero off at zero, if the histogram has buckets on only one side. Custom buckets all
-/// count as positive.
+/// Clamps a bucket that spans zero, if the histogram has only positive or only negative buckets: the bound on the empty
+/// side becomes zero. Custom buckets all count as positive.
 fn one_sided(histogram: &Histogram, mut bucket: Bucket) -> Bucket {
     if histogram.negative_buckets.is_empty() && !histogram.positive_buckets.is_empty() {
         bucket.lower = 0.0;
@@ -67,8 +67,8 @@ pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObser
     if histogram.count == 0.0 || phi.is_nan() {
         return (f64::NAN, None);
     }
-    // NaN observations are counted but are in no bucket, as if they were above all others. So ranks are correct only
-    // when counted from below.
+    // NaN observations are included in the total count but are in no bucket, as if they were above all other values. So
+    // if there are any, ranks must be counted from below.
     let has_nan = histogram.sum.is_nan();
     let from_below = has_nan || phi < 0.5;
     let (mut rank, (bucket, count)) = if from_below {
@@ -96,7 +96,7 @@ pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObser
         if has_nan {
             return (f64::NAN, Some(NanObservations::QuantileIsNan));
         }
-        // Because of rounding, the rank is beyond the last bucket.
+        // Rounding has put the rank beyond the last bucket, so return that bucket's upper bound.
         return (bucket.upper, None);
     }
     let effect = holds_nan(histogram).then_some(NanObservations::QuantileIsSkewed);
@@ -119,8 +119,8 @@ pub(super) fn quantile(phi: f64, histogram: &Histogram) -> (f64, Option<NanObser
     (value, effect)
 }
 
-/// Returns the bucket that holds the observation of this rank, or else the last one, and the cumulative count up to and
-/// including that bucket.
+/// Returns the bucket that holds the observation of this rank, or the last bucket if there is no such observation. Also
+/// returns the cumulative count up to and including the returned bucket.
 fn bucket_at(rank: f64, buckets: impl Iterator<Item = Bucket>) -> (Option<Bucket>, f64) {
     let mut last = None;
     let mut count = 0.0;
@@ -137,7 +137,7 @@ fn bucket_at(rank: f64, buckets: impl Iterator<Item = Bucket>) -> (Option<Bucket
     (last, count)
 }
 
-/// How many observations are in buckets. NaN is in none.
+/// Returns the number of observations in all buckets, which excludes NaN observations.
 fn in_buckets(histogram: &Histogram) -> f64 {
     histogram
         .ascending()
@@ -181,7 +181,7 @@ pub(super) fn fraction(lower: f64, upper: f64, histogram: &Histogram) -> (f64, O
         }
         rank += bucket.count;
     }
-    // What is above all buckets can only be NaN, which is in no range.
+    // Cap the ranks at the count of all buckets. Any observations beyond that are NaN, which lies in no range.
     let all = if histogram.sum.is_nan() {
         in_buckets(histogram)
     } else {
@@ -198,7 +198,7 @@ pub(super) fn fraction(lower: f64, upper: f64, histogram: &Histogram) -> (f64, O
 /// below the bucket.
 fn rank_within(bucket: &Bucket, rank: f64, value: f64, is_linear: bool) -> f64 {
     if is_linear {
-        // The distribution of the first custom bucket's observations is unknown.
+        // A first custom bucket has no lower bound and can't be interpolated, so count all its observations.
         if bucket.lower == f64::NEG_INFINITY {
             return bucket.count;
         }

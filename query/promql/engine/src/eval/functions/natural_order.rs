@@ -2,7 +2,8 @@
 
 use std::cmp::Ordering;
 
-/// Compares run by run: two runs of digits as numbers, other runs as text; a prefix comes first.
+/// Compares two strings run by run. Two runs of digits are compared as numbers, and other runs as text. A string sorts
+/// before any longer string that starts with it.
 pub(super) fn compare(a: &str, b: &str) -> Ordering {
     let mut rest_a = a;
     let mut rest_b = b;
@@ -21,7 +22,7 @@ pub(super) fn compare(a: &str, b: &str) -> Ordering {
     }
 }
 
-/// Splits the first run of digits, or of other characters, off.
+/// Splits off the first run, which consists either only of digits or only of other characters.
 fn split_run(text: &str) -> (&str, &str) {
     let digits = text.starts_with(|first: char| first.is_ascii_digit());
     let end = text
@@ -30,7 +31,7 @@ fn split_run(text: &str) -> (&str, &str) {
     text.split_at(end)
 }
 
-/// A run of digits without its leading zeros; nothing if it isn't one.
+/// Returns a run of digits without its leading zeros, or `None` if the run doesn't consist of digits.
 fn significant_digits(run: &str) -> Option<&str> {
     run.starts_with(|first: char| first.is_ascii_digit())
         .then(|| run.trim_start_matches('0'))

@@ -25,7 +25,7 @@ pub(super) fn by_value<'q>(
     descending: bool,
 ) -> Result<Vector<'q>, EvalError> {
     let (labels, columns) = ctx.vector(&call.args[0], grid)?.split();
-    // Histograms have no order.
+    // Drop histograms, because they can't be ordered.
     let numbers = Mapped::new(columns, |column: &mut Column<'q>| {
         column.drop_histograms();
         Ok(())

@@ -44,7 +44,7 @@ pub fn eval_part(
         use_start_timestamps: spec.use_start_timestamps,
         fixed_order: false,
         max_steps: spec.max_steps,
-        // The sources already work in parallel.
+        // Use one thread, because the sources already run in parallel with each other.
         threads: 1,
         abort,
     };
@@ -55,7 +55,8 @@ pub fn eval_part(
         .ok_or_else(unexpected)?;
     let with_targets = WithTargets(source);
     let source = if part.has_join {
-        // Series that become equal without their names belong to one target, so they are all on this shard.
+        // A join needs no check of the metric names: series that become equal without their names belong to one target,
+        // so they are all on this shard.
         OneMetric::new(&with_targets, false)
     } else {
         OneMetric::new(source, part.drops_names() && !spec.delayed_name_removal)
@@ -71,7 +72,8 @@ pub fn eval_part(
     ctx.is_partial = true;
     let grid = Grid::of(spec.start_ms, spec.step_ms, spec.steps as usize).ok_or_else(unexpected)?;
     let done = match part.aggregate() {
-        // The state of a count is its result, which the source may find without returning each series.
+        // `count` isn't folded here. Its state is just its result, so it is evaluated normally, which lets the source
+        // count without returning each series.
         Some(expr) if expr.op != AggregateOp::Count => aggregate::fold_part(&ctx, expr, grid, emit),
         _ if part.absent_range().is_some() => present_steps(&ctx, part.expr, grid, emit),
         _ => each_series(

@@ -8,7 +8,7 @@ use crate::eval::labelset::{is_metadata, only_metadata};
 use crate::eval::part_series::Gather;
 use crate::source::{Reservation, SelectRequest, SeriesCursor, Source, SourceError};
 
-/// A source that forwards selections to another, and checks that all series belong to one metric.
+/// A source that forwards selections to another source, and checks that all series belong to one metric.
 ///
 /// If names are dropped, series that differ only in their names are merged or cause an error. A shard can't detect such
 /// a collision with the series of other shards. So if `names_are_dropped` is set, all series must have the same name,

@@ -52,7 +52,7 @@ fn collect_of_totals_only<'q>(
             HistogramUse::Buckets => false,
             HistogramUse::AsResult => totals_only,
         },
-        // A subquery may skip samples, so resets between its samples have to be detected in the buckets.
+        // A subquery may skip samples, so the buckets are needed to detect counter resets between its samples.
         Expr::Subquery(_) => false,
         Expr::Binary(binary) if matches!(binary.op, BinaryOp::TrimLower | BinaryOp::TrimUpper) => false,
         Expr::VectorSelector(selector) => {
@@ -79,8 +79,8 @@ pub(super) struct Grouped<'q> {
     pub(super) by: &'q [String],
 }
 
-/// Returns the selectors that are aggregated directly, by an aggregation that depends neither on the order of the
-/// series nor on labels other than those of its groups.
+/// Returns the selectors that are the direct operand of an aggregation which needs only the grouping labels, and which
+/// accepts series in any order.
 pub(super) fn grouped(expr: &Expr) -> Vec<Grouped<'_>> {
     let mut found = Vec::new();
     let mut left = vec![expr];

@@ -1,4 +1,4 @@
-//! Which parts of a query can be evaluated where their series are.
+//! Finds the parts of a query that can be pushed down to the shards that hold their series.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use crate::ast::{AggregateExpr, AggregateOp, BinaryExpr, Expr, GroupInput, Group
 /// The labels that name the target of a series.
 pub(in crate::eval) const TARGET_LABELS: [&str; 2] = ["job", "instance"];
 
-/// A part that can be evaluated where its series are.
+/// A part of a query that can be pushed down to the shards that hold its series.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::eval) struct PushedExpr<'q> {
     /// The expression of the part, without parentheses around it.
@@ -18,7 +18,7 @@ pub(in crate::eval) struct PushedExpr<'q> {
     pub(in crate::eval) number: u32,
     /// Whether the part joins several selectors. Such a join only matches series of the same target.
     pub(in crate::eval) has_join: bool,
-    /// The expression around the part, if it takes only a few of the part's samples.
+    /// The expression that encloses the part, if that expression selects only a few of the part's samples.
     pub(in crate::eval) picker: Option<Picker<'q>>,
 }
 
@@ -97,7 +97,8 @@ impl<'q> PushedExpr<'q> {
 }
 
 /// Returns the largest subexpressions of a query that can be pushed down. The operand of an aggregation or of
-/// `absent_over_time` may be a part too, so that the caller can do the rest if a source can't.
+/// `absent_over_time` may be returned as a part too. Then, if a source can't evaluate the outer part, it can still
+/// evaluate the operand, and the caller does the rest.
 pub(in crate::eval) fn parts(query: &Expr) -> Vec<PushedExpr<'_>> {
     let mut found = Vec::new();
     collect(query, &mut 0, &mut found);

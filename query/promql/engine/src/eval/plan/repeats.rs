@@ -1,4 +1,4 @@
-//! Which expressions of a query are the same and evaluated at the same times.
+//! Finds the subexpressions of a query that are equal and are evaluated at the same times.
 
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ pub(in crate::eval) struct Repeat<'q> {
 /// Assigns numbers to expressions, so that equal expressions get the same number.
 #[derive(Default)]
 struct Numbers {
-    /// The numbers, by a description of the expression in which its operands appear as their numbers.
+    /// Maps the description of an expression to its number. In a description, the operands appear as their numbers.
     known: HashMap<String, usize>,
     /// The number of each expression, by its address.
     of: HashMap<usize, usize>,
@@ -69,7 +69,7 @@ fn evaluated_in(expr: &Expr) -> Vec<&Expr> {
     let mut operands = expr.children();
     if let Expr::Call(call) = expr {
         match call.func.facts.selectors {
-            // Such a function evaluates its arguments at other times than the query's steps.
+            // Such a function evaluates its arguments at other times than the query's steps, so they can't be cached.
             _ if call.func.has_baseline() => operands.clear(),
             SelectorUse::Samples => {}
             SelectorUse::Times => {
@@ -113,7 +113,7 @@ impl Numbers {
     }
 
     fn number(&mut self, what: String) -> usize {
-        // 0 is the query itself, in no subquery.
+        // Numbers start at 1, because 0 stands for the steps of the query itself, outside of any subquery.
         let next = self.known.len() + 1;
         *self.known.entry(what).or_insert(next)
     }
@@ -188,7 +188,7 @@ mod tests {
             ["2 a[5m]"]
         );
         assert_eq!(found("sum(a) / count(a)", false), ["2 a"]);
-        // The source evaluates these.
+        // Expressions within pushed-down parts don't count as repeats, because the source evaluates them.
         assert_eq!(
             found("max_over_time(a[5m]) - min_over_time(a[5m])", true),
             [""; 0]

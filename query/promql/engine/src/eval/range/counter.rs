@@ -1,4 +1,5 @@
-//! `irate` and `idelta`, the difference of the last two samples of a window, and how often values change.
+//! `irate` and `idelta`, which use the last two samples of a window, and `changes` and `resets`, which count
+//! transitions between samples.
 
 use quorate_series::{Histogram, SampleColumns};
 
@@ -67,8 +68,8 @@ impl Kernel for Instantaneous {
     }
 }
 
-/// A rule for which samples count, given the previous sample. A histogram that follows a number, or the other way
-/// round, always counts.
+/// A rule that decides, from a sample and its predecessor, whether `changes` or `resets` counts the sample. A switch
+/// from a number to a histogram, or back, is always counted.
 #[derive(Clone, Copy)]
 pub(super) struct Transition {
     pub(super) of_numbers: fn(f64, f64) -> bool,
@@ -92,7 +93,7 @@ impl Transition {
         of_starts: true,
     };
 
-    /// Whether the sample with this index, which isn't the first, counts.
+    /// Whether the sample at `index` is counted. `index` must not be 0.
     pub(super) fn counts(self, samples: &SampleColumns, index: usize) -> bool {
         if self.of_starts && samples.began_anew(index) {
             return true;
@@ -109,7 +110,7 @@ impl Transition {
 #[derive(Clone)]
 pub(super) struct Count {
     transition: Transition,
-    /// For each sample, how many samples up to it count.
+    /// For each sample, the number of counted samples up to it.
     before: Vec<u32>,
 }
 
@@ -192,8 +193,8 @@ pub(super) mod tests {
     fn resets_count_from_zero() {
         let columns = samples(&[(0, 5.0), (10_000, 8.0), (20_000, 1.0), (30_000, 4.0)]);
         let value = evaluate(Extrapolated::new(true, true, 30_000), &columns, -10, 30_000);
-        // The counter rises by 3, is reset to 1, and rises by 3. It is extrapolated over the 10 ms to the start, before
-        // it would reach zero.
+        // The counter rises by 3, is reset to 1, and rises by 3 again. The gain is extrapolated over the full 10 ms to
+        // the window's start, because the counter wouldn't reach zero within that time.
         assert_eq!(value, Some(7.0 * ((30.0 + 0.01) / 30.0 / 30.0)));
         assert_eq!(
             evaluate(Count::new(Transition::RESET), &columns, -10, 30_000),

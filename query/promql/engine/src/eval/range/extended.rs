@@ -100,7 +100,8 @@ impl Extended {
         let mut gain = right.clone();
         histograms::subtract(&mut gain, &left, series)?;
         if self.is_counter {
-            // If the start lies between two samples, a reset between them is in `left` already.
+            // If the start lies between two samples, skip that pair, because `left` already accounts for a reset
+            // between them.
             let begin = usize::from(starts_between);
             let inner_end = if ends_between { end } else { end + 1 };
             for (before, current) in (begin..inner_end).zip(begin + 1..inner_end) {

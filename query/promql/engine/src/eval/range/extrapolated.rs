@@ -1,4 +1,5 @@
-//! `rate`, `increase` and `delta`: what was gained within a window, extrapolated to its bounds.
+//! `rate`, `increase` and `delta`. They compute the *gain* from the first to the last sample of a window, and
+//! extrapolate it to the window's bounds.
 
 use quorate_series::{Histogram, SampleColumns};
 
@@ -23,8 +24,8 @@ pub(super) struct Extrapolated {
     is_plain: bool,
     /// How many windows of the series had overlapping samples.
     overlapping_windows: u32,
-    /// The placement and the reach of the previous window. The next window is usually aligned with its samples in the
-    /// same way.
+    /// The placement and the reach of the previous window. They are cached, because the next window is usually aligned
+    /// with its samples in the same way.
     last: Option<(Placement, Reach)>,
 }
 
@@ -43,8 +44,8 @@ impl Marked {
         self.next = 0;
     }
 
-    /// Returns the marked samples in the window, except for its first sample, because what happened before that one
-    /// doesn't matter.
+    /// Returns the marked samples in the window. The window's first sample is left out, because a mark describes what
+    /// happened before a sample.
     #[inline(always)]
     fn within(&mut self, window: &Window<'_>) -> &[usize] {
         while self
@@ -96,7 +97,7 @@ impl Extrapolated {
         }
     }
 
-    /// What the counter gained over the window, resets counted from zero.
+    /// Returns the counter's increase over the window. After a reset, the counter is taken to have restarted at zero.
     #[inline(always)]
     fn gain(&mut self, window: &Window<'_>) -> f64 {
         let values = &window.samples.values;
@@ -209,7 +210,7 @@ impl Kernel for Extrapolated {
     fn begin(&mut self, samples: &SampleColumns) {
         self.overlapping_windows = 0;
         let has_starts = !samples.starts.is_empty();
-        // Without an early exit, the loop is vectorised.
+        // The loop has no early exit, so that the compiler can vectorise it.
         let pairs = samples.values.windows(2);
         let has_resets = self.is_counter && pairs.fold(false, |any, pair| any | (pair[1] < pair[0]));
         self.is_plain = !has_starts && !has_resets;
@@ -318,13 +319,15 @@ mod tests {
 
     #[test]
     fn increase_extrapolates_to_near_bounds_only() {
-        // 10 s apart; 4 s to the start and 6 s to the end are below 11 s: all 30 s count.
+        // The samples are 10 s apart. The gaps to the start (4 s) and to the end (6 s) are below 11 s, so the gain is
+        // extrapolated to all 30 s.
         let near = samples(&[(4_000, 100.0), (14_000, 110.0), (24_000, 120.0)]);
         assert_eq!(
             evaluate(Extrapolated::new(true, false, 30_000), &near, 0, 30_000),
             Some(20.0 * (30.0 / 20.0))
         );
-        // 40 s to the start is far: half the distance, 5 s.
+        // The gap of 40 s to the start is too large, so the gain is extrapolated by only 5 s, half the distance between
+        // samples.
         let far = samples(&[(40_000, 100.0), (50_000, 110.0), (60_000, 120.0)]);
         assert_eq!(
             evaluate(Extrapolated::new(true, false, 60_000), &far, 0, 60_000),
@@ -336,14 +339,14 @@ mod tests {
             evaluate(Extrapolated::new(true, false, 60_000), &young, 0, 60_000),
             Some(20.0 * (22.0 / 20.0))
         );
-        // A gauge may be below zero.
+        // A gauge may be negative, so its extrapolation doesn't stop at zero.
         assert_eq!(
             evaluate(Extrapolated::new(false, false, 60_000), &young, 0, 60_000),
             Some(20.0 * (25.0 / 20.0))
         );
     }
 
-    /// Samples with starts, in seconds.
+    /// Builds samples from rows of time, value and start timestamp. Times are in seconds.
     fn with_starts(rows: &[(i64, f64, i64)]) -> SampleColumns {
         let pairs: Vec<(i64, f64)> = rows.iter().map(|row| (row.0 * 1000, row.1)).collect();
         let mut columns = samples(&pairs);
@@ -357,12 +360,13 @@ mod tests {
             let kernel = Extrapolated::new(true, false, (end_s - start_s) * 1000);
             evaluate(kernel, &with_starts(rows), start_s * 1000, end_s * 1000)
         };
-        // One sample is enough.
+        // With a start timestamp, one sample is enough.
         assert_eq!(increase(&[(60, 9.0, 30)], 0, 100), Some(9.0));
         // A start timestamp at the window's start, or at the sample's own time, doesn't count as within the window.
         assert_eq!(increase(&[(60, 9.0, 0)], 0, 100), None);
         assert_eq!(increase(&[(60, 9.0, 60)], 0, 100), None);
-        // 80 s are covered, and 20 s to the end are nearer than the 40 s between the samples.
+        // The start timestamp and the samples cover 80 s. The gap of 20 s to the end is less than the 40 s between the
+        // samples, so it is added in full.
         let rows = [(60, 9.0, 20), (100, 12.0, 20)];
         assert_eq!(increase(&rows, 0, 120), Some(12.0 * (100.0 / 80.0)));
         // Start timestamps are ignored for gauges.

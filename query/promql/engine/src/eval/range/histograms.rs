@@ -24,7 +24,8 @@ pub(super) fn gain(window: &Window<'_>, is_counter: bool, series: &Series<'_>) -
     };
     let is_gauge = |histogram: &Histogram| histogram.counter_reset_hint == CounterResetHint::Gauge;
     let is_any_gauge = points.iter().any(|(_, histogram)| is_gauge(histogram));
-    // If there is a reset after the first sample, nothing is subtracted and its layout doesn't matter.
+    // If the counter was reset right after the first sample, use an empty histogram instead, so that the first sample's
+    // bucket layout doesn't matter.
     let empty;
     let first: &Histogram = if is_counter && is_reset(second, first) {
         empty = Histogram {

@@ -22,7 +22,7 @@ pub(in crate::eval) struct RangeVector<'q> {
     pub(super) samples: Samples<'q>,
     pub(super) times: Times,
     pub(super) range_ms: i64,
-    /// How far outside of its bounds, before and after, a window sees samples too.
+    /// How far a window also sees samples before its start and after its end, in milliseconds.
     pub(super) outside_ms: (i64, i64),
     pub(super) charge: Charge<'q>,
 }
@@ -56,7 +56,7 @@ fn resampled(histogram: &Arc<Histogram>) -> Arc<Histogram> {
 }
 
 impl<'q> Resampled<'q> {
-    /// Whether the series that came last loses the metric's name, type and unit in the final result.
+    /// Whether the series that was read last loses the metric's name, type and unit in the final result.
     pub(super) fn loses_metadata(&self) -> bool {
         self.column.loses_metadata()
     }
@@ -205,8 +205,9 @@ impl<'q> RangeVector<'q> {
         }
     }
 
-    /// Whether the series that was read last loses the metric's name, type and unit, if the range vector is the final
-    /// result. Functions of windows see all names, and decide for themselves whether they are dropped.
+    /// Whether the series that was read last loses the metric's name, type and unit. This matters only if the range
+    /// vector is the final result, because a function of a range vector sees all names, and decides for itself whether
+    /// to drop them.
     pub(in crate::eval) fn loses_metadata(&self) -> bool {
         match &self.samples {
             Samples::Subquery(resampled) => resampled.loses_metadata(),
@@ -214,7 +215,7 @@ impl<'q> RangeVector<'q> {
         }
     }
 
-    /// The window of a step: from when, exclusive, to when, inclusive.
+    /// Returns the bounds of a step's window. The start is exclusive, and the end is inclusive.
     pub(in crate::eval) fn bounds_ms(&self, time_ms: i64) -> (i64, i64) {
         let end_ms = self.times.reference_ms(time_ms);
         (end_ms.saturating_sub(self.range_ms), end_ms)
@@ -231,7 +232,7 @@ fn uses_starts(function: Option<&FunctionSpec>, boundary: Option<Boundary>) -> b
 }
 
 pub(super) fn drop_stale(samples: &mut SampleColumns) {
-    // Without an early exit, the loop is vectorised.
+    // The loop has no early exit, so that the compiler can vectorise it.
     if samples
         .values
         .iter()

@@ -34,7 +34,8 @@ pub(super) use input::RangeVector;
 pub(super) use over_time::absent_over_time;
 pub(super) use table::call;
 
-/// Samples processed between two updates of the shared counter. More frequent updates slow the other threads.
+/// The number of samples that are processed between two updates of the shared work counter. More frequent updates would
+/// slow the other threads.
 const WORK_BETWEEN_COUNTS: usize = 1024;
 
 /// Computes one function over the windows of one series.
@@ -70,7 +71,7 @@ trait Kernel: Clone + Send {
         Ok(self.evaluate(window).map(Cell::Number))
     }
 
-    /// Is called once all windows of a series are done.
+    /// Called after all windows of a series have been evaluated.
     fn end(&mut self, series: &Series<'_>) {
         let _ = series;
     }
@@ -194,14 +195,14 @@ struct Rolling<'q, K> {
     input: Arc<InputLabels<'q>>,
     times: Times,
     range_ms: i64,
-    /// How far outside of its bounds, before and after, a window sees samples too.
+    /// How far a window also sees samples before its start and after its end, in milliseconds.
     outside_ms: (i64, i64),
     kernel: K,
     /// Where the range vector was written.
     span: Span,
-    /// Adds an info about series that gave a number but don't look like counters.
+    /// If set, adds an info for each series that has a float result but isn't named like a counter.
     counters: Option<CounterNames>,
-    /// The numbers of a series that holds histograms too.
+    /// A buffer for the float samples of a series that also has histograms.
     numbers: SampleColumns,
 }
 
@@ -308,8 +309,8 @@ impl<'q, K: Kernel + 'q> Rolling<'q, K> {
     }
 }
 
-/// A faster version of the loop of [`Rolling::slide`], for numbers and for a kernel that costs less than that loop,
-/// such as that of `rate`.
+/// A faster version of the loop in [`Rolling::slide`]. It is used for float samples, with kernels such as that of
+/// `rate`, which are so cheap that the general loop would dominate the cost.
 #[inline(never)]
 fn slide_plain(
     kernel: &mut impl Kernel,
@@ -406,12 +407,12 @@ impl<'q, K: Kernel + 'q> Columns<'q> for RollingSubquery<'q, K> {
     }
 }
 
-/// Adds an info when a series that gave a rate doesn't look like a counter.
+/// Adds an info when a rate is computed for a series that doesn't look like a counter.
 #[derive(Clone)]
 struct CounterNames {
     /// Where the range vector was written.
     span: Span,
-    /// The series that was annotated last. Series of one name are mostly adjacent.
+    /// The series that was annotated last. It is remembered, because series with the same name are mostly adjacent.
     annotated: Option<usize>,
 }
 

@@ -124,11 +124,13 @@ fn seconds(timestamp_ms: i64) -> f64 {
     timestamp_ms as f64 / 1000.0
 }
 
-/// `max_over_time` and `min_over_time`. Any number beats NaN, and the first of equal values wins.
+/// `max_over_time` and `min_over_time`. The *best* value is the largest or the smallest one. Any number beats NaN, and
+/// the first of equal values wins.
 ///
 /// The samples of the sliding window are divided into two parts at `turn`. For the first part, the best value of each
-/// suffix is known. For the second part, only the best of all its values is known. When the first part has left the
-/// window, the second becomes the first. So each sample is looked at twice, in straight loops, whatever the values are.
+/// suffix is stored. For the second part, only the best of all its values is stored. When the first part has left the
+/// window, the second part becomes the first. So each sample is visited twice, in simple loops, whatever the values
+/// are.
 #[derive(Clone, Default)]
 pub(super) struct Extreme<const LARGEST: bool> {
     /// The best value of each suffix of the first part: of the last sample before `turn`, of the last two, and so on.

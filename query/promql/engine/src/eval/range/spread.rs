@@ -63,7 +63,7 @@ pub(super) struct MedianAbsoluteDeviation {
 
 impl Kernel for MedianAbsoluteDeviation {
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
-        // Quantiles sort NaN below all numbers, but here it makes the result unknown.
+        // A NaN makes the result NaN. This needs a check, because the quantile would just sort NaN below all numbers.
         if window.values().iter().any(|value| value.is_nan()) {
             return Some(f64::NAN);
         }

@@ -23,7 +23,8 @@ use crate::eval::vector::Vector;
 use crate::value::EvalError;
 
 /// Evaluates a function of a range vector.
-// This is not inlined. Chains of functions recurse through the caller, whose stack frame would grow by this one's size.
+// This function is not inlined, because nested calls recurse through its caller, and inlining would enlarge the
+// caller's stack frame.
 #[inline(never)]
 pub(in crate::eval) fn call<'q>(
     ctx: &'q Context<'q>,

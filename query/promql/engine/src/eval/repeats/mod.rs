@@ -20,8 +20,9 @@ use crate::value::{Annotation, EvalError};
 
 pub(super) use samples::samples;
 
-/// Returns the result of an instant vector that is written several times, or `None` if the expression isn't repeated or
-/// the cache can't be used, for example because it holds other steps. `uncached` evaluates the first occurrence.
+/// Returns the result of an instant vector that occurs several times in the query. `uncached` evaluates the first
+/// occurrence. Returns `None` if the expression isn't repeated, or if the cache can't be used, for example because the
+/// cached result is for other steps.
 pub(super) fn vector<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,

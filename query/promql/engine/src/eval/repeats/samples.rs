@@ -88,7 +88,7 @@ impl<'q> Worker<'q> for CacheFiller<'q> {
             charge.grow(histogram.memory_bytes(), samples_of(histogram))?;
         }
         self.ctx.work(count)?;
-        // Each series is computed once.
+        // `set` can't fail, because each series is computed only once.
         let _ = self.into[series].set((samples, charge.held(&self.ctx.memory)));
         Ok(count)
     }
