@@ -8,8 +8,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-/// All groups are checked again after this time, even if none has reported a change, because a group whose openraft
-/// core hangs reports nothing.
+/// All groups are checked again after this time, even if none has reported a change. That is needed because a group
+/// whose openraft core hangs reports nothing.
 pub(crate) const RECHECK_AFTER: Duration = Duration::from_secs(2);
 
 /// Shows whether any group of a node has changed.
@@ -38,7 +38,7 @@ impl Activity {
         self.changes.fetch_add(1, SeqCst);
     }
 
-    /// Makes the node's timers run at once, because one of them may be due sooner than its group has reported.
+    /// Makes the node's timers run at once, because a group's timer may now be due earlier than the group had reported.
     pub(crate) fn reschedule(&self) {
         self.rescheduled.notify_one();
     }
@@ -81,8 +81,8 @@ impl<I: Ord + Copy> SharedTime<I> {
     }
 }
 
-/// The time of a group's last contact of some kind. It is the later of the group's own time and the one that it shares
-/// through repeated node heartbeats.
+/// The time of a group's last contact of some kind. It is the later of two times: one that the group has recorded
+/// itself, and a `SharedTime` that repeated node heartbeats advance.
 pub(crate) struct LastTime<I> {
     own: Option<I>,
     shared: Option<SharedTime<I>>,
@@ -101,8 +101,8 @@ impl<I: Ord + Copy> LastTime<I> {
         self.own = self.own.max(Some(to));
     }
 
-    /// Makes the time follow `shared` from now on, instead of any earlier shared time. Returns whether that is a
-    /// change.
+    /// Makes this time follow `shared` from now on, instead of any earlier shared time. Returns whether `shared`
+    /// differs from the earlier one.
     pub(crate) fn share(&mut self, shared: &SharedTime<I>) -> bool {
         let is_new = !self.shared.as_ref().is_some_and(|known| known.is(shared));
         if is_new {

@@ -7,15 +7,16 @@ use parking_lot::Mutex;
 
 use crate::runtime::TokioRuntime;
 
-/// The bucket holds at most the tokens that accumulate in this time. This burst makes up for late timers and for short
-/// pauses of the callers.
+/// The bucket holds at most the tokens that accumulate in this time. This burst allowance compensates for late timers
+/// and for short pauses of the callers.
 const BURST: Duration = Duration::from_millis(250);
-/// The longest sleep, after which a new rate takes effect.
+/// The maximum duration of one sleep. It bounds how long a waiting caller takes to notice a new rate.
 const LONGEST_SLEEP: Duration = Duration::from_millis(250);
 /// The shortest sleep. Without it, a rounded sleep of zero would never advance a simulation's clock.
 const SHORTEST_SLEEP: Duration = Duration::from_millis(1);
 
-/// A token bucket of bytes. A request of any size is granted once the earlier ones are paid for.
+/// A token bucket whose tokens are bytes. A request may be larger than the bucket: it is granted as soon as the balance
+/// isn't negative, and later requests wait until the debt is repaid.
 pub struct TokenBucket<R: AsyncRuntime = TokioRuntime> {
     /// Serves the callers in the order of their arrival.
     queue: tokio::sync::Mutex<()>,

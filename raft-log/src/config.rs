@@ -12,7 +12,8 @@ use crate::position::ReplicaId;
 pub struct Bootstrap {
     /// The initial voters. Each of them must get the same set.
     pub voters: Vec<ReplicaId>,
-    /// How long this replica leaves the first election to the others. After a restart, it waits one lease instead.
+    /// How long this replica waits before it starts the first election, so that another voter can start it first. After
+    /// a restart, it waits for one lease instead.
     pub delay: Duration,
 }
 
@@ -23,50 +24,53 @@ pub struct GroupConfig {
     pub bootstrap: Option<Bootstrap>,
     /// The lane in which the group's entries are written, sent and applied. Default: the high one.
     pub lane: Lane,
-    /// The shortest interval between a leader's heartbeats. The leader uses it once a heartbeat has had no response
-    /// within this time. While all heartbeats get responses, it waits up to four times as long. A response counts if it
-    /// arrives within the lease. Default 100 ms.
+    /// The shortest interval between a leader's heartbeats. The leader switches to this interval when a heartbeat gets
+    /// no response within it. While all heartbeats get responses, the interval is up to four times as long. A response
+    /// counts if it arrives within the lease. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
     /// Longest election timeout; also the leader's lease. A failover takes about
     /// `max + random(min..max)`, so keep the range narrow. Default 450 ms.
     pub election_timeout_max_ms: u64,
-    /// Bytes of proposed commands that may be in flight in this group on this node. Keep it small enough that the last
-    /// of them is acknowledged within half the lease, because a heartbeat's reply waits for the follower's log flush.
-    /// Default 8 MiB.
+    /// The maximum bytes of proposed commands that may be in flight in this group on this node. Keep it small enough
+    /// that the last of these commands is acknowledged within half the lease, because a heartbeat's reply waits for the
+    /// follower's log flush. Default 8 MiB.
     pub max_inflight_bytes: usize,
-    /// Longest command. Default 4 MiB.
+    /// The maximum size of a command. Default 4 MiB.
     pub max_command_bytes: usize,
     /// How long [`Group::propose`](crate::Group::propose) tries before it answers that the outcome
     /// is unknown. Default 10 s.
     pub propose_timeout_ms: u64,
-    /// If no majority has acknowledged a leader for this long, it returns [`ProposeError::QuorumLost`] and
-    /// [`ReadError::QuorumLost`] instead of waiting. Other replicas wait two maximum election timeouts longer before
-    /// they do so. Default 1 s.
+    /// If no majority has acknowledged a leader for this long, the leader returns [`ProposeError::QuorumLost`] and
+    /// [`ReadError::QuorumLost`] instead of waiting. For other replicas, the limit is longer by two maximum election
+    /// timeouts. Default 1 s.
     ///
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
     pub quorum_timeout_ms: u64,
-    /// A follower that the majority doesn't need gets its entries up to this much later, several in one message. Commit
-    /// indexes then wait for the next entries or heartbeat. Default 0: all followers get entries at once, and a commit
-    /// index waits at most 20 ms for the next entries.
+    /// The maximum delay of entries to a spare, which is a follower that the majority doesn't need. The delay lets
+    /// several entries share one message. With a delay, commit indexes are held back until the next entries or
+    /// heartbeat.
+    ///
+    /// Default 0: all followers get entries at once, and a commit index is held back for at most 20 ms.
     pub spare_lag_ms: u64,
-    /// Bytes of payload in one AppendEntries message (one entry may exceed it). Default 1 MiB.
+    /// The maximum payload of one AppendEntries message, in bytes. A single entry may exceed it. Default 1 MiB.
     pub max_append_bytes: usize,
-    /// Entries in one AppendEntries message. Default 1024.
+    /// The maximum number of entries in one AppendEntries message. Default 1024.
     pub max_append_entries: u64,
     /// A follower that answers no AppendEntries for this long counts as unreachable. Default 5 s.
     pub append_ack_timeout_ms: u64,
     /// A snapshot transfer without progress for this long fails. Default 10 s.
     pub snapshot_idle_timeout_ms: u64,
-    /// How long a receiver may take to install a snapshot that has been sent completely, unless it reports that it is
-    /// still installing. Older versions never report that. Default 120 s.
+    /// How long a receiver may take to install a snapshot that has been sent completely. The timeout doesn't apply
+    /// while the receiver reports that it is still installing, which older versions never do. Default 120 s.
     pub snapshot_install_timeout_ms: u64,
-    /// After this time, a transfer that can be resumed switches to a newer snapshot, so that the log after the older
-    /// one can be purged. The time doubles whenever that happens. Default 30 min.
+    /// After this time, a resumable transfer switches to a newer snapshot, so that the log entries after the older
+    /// snapshot can be purged. The time doubles with each switch. Default 30 min.
     pub snapshot_max_hold_ms: u64,
-    /// How long after a snapshot transfer the log that follows it is kept for the receiver. Default 60 s.
+    /// How long the log entries that follow a snapshot are kept for the receiver, after the transfer has ended. Default
+    /// 60 s.
     pub purge_hold_ms: u64,
 }
 
@@ -94,7 +98,7 @@ impl Default for GroupConfig {
     }
 }
 
-/// A setting that cannot work, with the value and the bound it broke.
+/// An invalid setting, with its value and the bound that it violates.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ConfigError {
     /// A setting that must be positive is zero.
@@ -103,7 +107,7 @@ pub enum ConfigError {
         /// Name of the setting.
         setting: &'static str,
     },
-    /// Followers would call elections between two heartbeats.
+    /// The election timeout is so short that followers would start elections between two heartbeats.
     #[error(
         "election_timeout_min_ms ({election_timeout_min_ms}) must be at least twice heartbeat_interval_ms \
          ({heartbeat_interval_ms}), or one lost heartbeat starts an election"
@@ -114,7 +118,7 @@ pub enum ConfigError {
         /// The heartbeat interval.
         heartbeat_interval_ms: u64,
     },
-    /// Without a range, candidates would collide for ever.
+    /// The election timeout has no range to randomize in, so candidates would split the vote forever.
     #[error(
         "election_timeout_max_ms ({max_ms}) must be greater than election_timeout_min_ms ({min_ms}): \
          candidates that share one timeout collide"
@@ -125,7 +129,7 @@ pub enum ConfigError {
         /// The longest election timeout.
         max_ms: u64,
     },
-    /// The largest command could never be admitted.
+    /// The maximum command size exceeds the limit on bytes in flight, so the largest command could never be admitted.
     #[error(
         "max_command_bytes ({max_command_bytes}) must not exceed max_inflight_bytes ({max_inflight_bytes})"
     )]
@@ -145,7 +149,7 @@ pub enum ConfigError {
         /// The largest value allowed.
         limit: usize,
     },
-    /// A leader would give up before its lease is over.
+    /// The quorum timeout is so short that a leader would give up before its lease has expired.
     #[error(
         "quorum_timeout_ms ({quorum_timeout_ms}) must be at least election_timeout_max_ms ({election_timeout_max_ms}), \
          the leader's lease"
@@ -156,7 +160,7 @@ pub enum ConfigError {
         /// The longest election timeout.
         election_timeout_max_ms: u64,
     },
-    /// A timeout shorter than what it waits for.
+    /// The timeout of AppendEntries responses is shorter than the longest election timeout.
     #[error(
         "append_ack_timeout_ms ({append_ack_timeout_ms}) must be at least election_timeout_max_ms ({election_timeout_max_ms})"
     )]
@@ -261,14 +265,16 @@ impl GroupConfig {
             election_timeout_max: self.election_timeout_max_ms,
             install_snapshot_timeout: self.snapshot_install_timeout_ms,
             max_payload_entries: self.max_append_entries,
-            // Snapshots are taken when the node flushed and wants to purge, never by openraft itself.
+            // openraft must never take a snapshot by itself. The node triggers one when it has flushed and wants to
+            // purge.
             snapshot_policy: openraft::SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             purge_batch_size: 1,
             api_channel_size: Some(1024),
             notification_channel_size: Some(4096),
             state_machine_channel_size: Some(64),
-            // The node's timers send the heartbeats of all groups, and turn elections on (`group/quiescence.rs`).
+            // Turn off openraft's own timers. The node's timers send the heartbeats of all groups, and enable elections
+            // when needed (`group/quiescence.rs`).
             enable_tick: false,
             enable_elect: false,
             // An AppendEntries with entries serves as a heartbeat.
@@ -277,11 +283,11 @@ impl GroupConfig {
             broadcast_submitted_on_append: Some(true),
             // A replica that was cut off must not unseat a working leader when it returns.
             enable_pre_vote: Some(true),
-            // A restarted leader must not campaign at once. For the length of a lease it gives no vote, not even to
-            // itself.
+            // A restarted leader must not campaign at once, because for one lease after a restart it may not vote, not
+            // even for itself.
             enable_leader_restore: Some(false),
-            // A replica whose disk lost synced entries is sent them again. If it were refused, it would lag for as long
-            // as this leader leads, and nobody would notice the missing copy.
+            // If a replica's disk has lost synced entries, send them again. If the leader refused that replica instead,
+            // the replica would lag for the rest of the term, and nobody would notice the missing copy.
             allow_log_reversion: Some(true),
             ..openraft::Config::default()
         };
@@ -302,8 +308,8 @@ impl GroupConfig {
         (spare / 2).min(self.heartbeat_interval_ms)
     }
 
-    /// The time between heartbeats while all are answered. If one is lost, the next is still sent before the leader's
-    /// lease ends.
+    /// Returns the time between heartbeats while all of them get responses. It is short enough that if one heartbeat is
+    /// lost, the next is still sent before the leader's lease ends.
     pub(crate) fn heartbeat_rest(&self) -> Duration {
         let interval_ms = self.heartbeat_interval_ms;
         let in_time_ms = self.election_timeout_max_ms.saturating_sub(interval_ms * 3 / 2);
@@ -311,7 +317,8 @@ impl GroupConfig {
         Duration::from_millis(in_time_ms.min(longest_ms).max(interval_ms))
     }
 
-    /// The earliest that a follower starts an election after its leader's last message. The lease has to end first.
+    /// Returns the earliest time after its leader's last message at which a follower starts an election. This includes
+    /// the lease, which has to end first.
     pub(crate) fn first_election(&self) -> Duration {
         self.election_timeout_max() + Duration::from_millis(self.election_timeout_min_ms)
     }
@@ -324,9 +331,9 @@ impl GroupConfig {
 /// Where the log writer runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriterMode {
-    /// On its own OS thread: production. Syncs block that thread and nothing else.
+    /// The writer runs on its own OS thread, so that syncs block nothing else. This is used in production.
     Thread,
-    /// As a task of the runtime: simulation, where there is one thread and time is virtual.
+    /// The writer runs as a task of the runtime. This is used in the simulation, which has one thread and virtual time.
     Task,
 }
 
@@ -335,25 +342,27 @@ pub enum WriterMode {
 pub struct LogOptions {
     /// Where the log writer runs.
     pub writer: WriterMode,
-    /// Bytes of entries of each lane that the writer takes into one batch before it syncs. Default 4 MiB.
+    /// The maximum bytes of entries from each lane that the writer takes into one batch. Default 4 MiB.
     pub max_batch_bytes: usize,
-    /// Bytes of entries of the low lane that the writer takes into one batch before their deadline. Default 256 KiB.
+    /// The maximum bytes of low-lane entries in one batch, unless the entries have reached `low_deadline`. Default 256
+    /// KiB.
     pub low_batch_bytes: usize,
     /// The longest time for which entries of the low lane wait behind others. It must be far below the election
     /// timeout, because a heartbeat's reply and a vote wait for the earlier entries of their group. Default 50 ms.
     pub low_deadline: Duration,
-    /// Bytes of entries of each lane that may wait for the writer; appends wait beyond it. Default 64 MiB.
+    /// The maximum bytes of entries in the writer's queue, for each lane. Further appends wait for room. Default 64
+    /// MiB.
     pub max_queue_bytes: usize,
-    /// Bytes of the newest entries each group may keep in memory after they are written, until they are
-    /// replicated and applied, so that neither reads the device. Default 2 MiB.
+    /// The maximum bytes of its newest entries that each group keeps in memory after they are written. They are kept
+    /// until they are replicated and applied, so that replicating and applying needn't read the device. Default 2 MiB.
     pub tail_bytes: usize,
     /// A write or sync that takes longer than this counts as a stalled device: groups of this node
     /// refuse proposals and reads until the device works again. Default 5 s.
     pub stall_timeout_ms: u64,
     /// If one write or sync takes this long, [`Hooks::on_fatal`](crate::Hooks) is called. Default 2 min.
     pub stall_abort_ms: u64,
-    /// The reading, at the moment the log is opened, of the clock that the node's other periodic work is aligned to.
-    /// Heartbeats are aligned to the same clock, so that they share wake-ups with that work. Default 0.
+    /// What the node's shared clock shows at the moment when the log is opened. The node's other periodic work is
+    /// aligned to that clock. Heartbeats are aligned to it too, so that they share wake-ups with that work. Default 0.
     pub tick_time: Duration,
 }
 

@@ -1,8 +1,8 @@
 //! Records which heartbeats have confirmed a group's leadership.
 //!
-//! openraft sees neither node heartbeats (`liveness/mod.rs`) nor late responses to its own heartbeats. So its lease
-//! expires in a quiescent group, and in a group with distant members. This record is used instead of that lease. No
-//! read relies on it.
+//! openraft sees neither node heartbeats (`liveness/mod.rs`) nor late responses to its own heartbeats. So openraft's
+//! lease expires in a quiescent group, and in a group with distant members. This record is used instead of openraft's
+//! lease. No read relies on the record.
 
 use std::time::Duration;
 
@@ -49,8 +49,8 @@ struct State<I> {
     members: Vec<Accepted<I>>,
     /// The voters: one set, or two while they are being changed.
     voters: Vec<Vec<ReplicaId>>,
-    /// When the group was last woken. After a wake-up, openraft's heartbeats must reach the members, so node heartbeats
-    /// that were sent before it can't stand in for them.
+    /// When the group was last woken. After a wake-up, openraft's heartbeats must really be sent to the members, so
+    /// node heartbeats from before the wake-up can't replace them.
     woken_at: Option<I>,
     /// When a heartbeat of openraft was last answered from this record.
     responded_at: Option<I>,
@@ -114,8 +114,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         }
     }
 
-    /// Makes each advance of `confirmed` count as a confirmation of this leader of `term` by all members but the absent
-    /// ones.
+    /// Makes each advance of `confirmed` count as a confirmation of this replica's leadership in `term`, by all members
+    /// that aren't absent.
     pub(crate) fn lead(&self, term: u64, confirmed: &SharedTime<R::Instant>) {
         let mut state = self.state.lock();
         if state.enter(term) {
@@ -145,7 +145,7 @@ impl<R: AsyncRuntime> Confirmations<R> {
         if !state.enter(term) || state.members.iter().any(is_newer) {
             return None;
         }
-        // This also forgets the members that have left.
+        // Drop confirmations that are older than a lease. This also removes the members that have left the group.
         let counts = |at: R::Instant| sent.saturating_duration_since(at) < self.lease;
         state
             .members
@@ -190,8 +190,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         responses
     }
 
-    /// Whether openraft's quorum acknowledgement for the send time `sent` came from real responses of the members, and
-    /// not from this record.
+    /// Whether the quorum acknowledgement that openraft has for the send time `sent` is based on real responses of the
+    /// members, as opposed to responses that were generated from this record.
     pub(crate) fn came_from_members(&self, sent: R::Instant) -> bool {
         self.state.lock().responded_at.is_none_or(|at| at < sent)
     }

@@ -1,4 +1,4 @@
-//! When a replica last belonged to a working quorum.
+//! Tracks when a replica last belonged to a working quorum.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -10,8 +10,8 @@ use tokio::sync::futures::Notified;
 
 use crate::activity::{LastTime, SharedTime};
 
-/// The newest sign of a quorum: on a leader, an acknowledgement by a majority; on a follower, a
-/// heartbeat of its leader.
+/// The latest evidence of a working quorum. On a leader, that is an acknowledgement by a majority. On a follower, it is
+/// a heartbeat from the leader.
 pub(crate) struct Contact<R: AsyncRuntime> {
     last: Mutex<LastTime<R::Instant>>,
     /// Whether this replica is the only voter, and so its own quorum.
@@ -85,8 +85,8 @@ impl<R: AsyncRuntime> Contact<R> {
         self.renewed.notified()
     }
 
-    /// How long until the leader's last message is `limit` old; `None` if it is that old already, or if no leader was
-    /// ever heard.
+    /// Returns the time that remains until the leader's last message is `limit` old. Returns `None` if the message is
+    /// already that old, or if the replica has never heard from a leader.
     pub(crate) fn heard_within(&self, limit: Duration) -> Option<Duration> {
         let left = limit.saturating_sub(self.since_last());
         (self.heard.load(Relaxed) && !left.is_zero()).then_some(left)
@@ -111,7 +111,7 @@ impl<R: AsyncRuntime> Contact<R> {
         self.alone.store(leads && is_only_voter, Relaxed);
         let has_changed = self.leads.swap(leads, Relaxed) != leads;
         if has_changed && leads {
-            // A majority has just voted for this replica.
+            // Becoming leader counts as contact, because a majority has just voted for this replica.
             self.heard_now();
         }
         self.renewed.notify_waiters();

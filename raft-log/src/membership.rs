@@ -42,8 +42,8 @@ pub enum MembershipError {
     Invalid(String),
 }
 
-/// Encodes `membership` with its position `at`. `None` means either the empty membership before the first entry, or
-/// that the position is that of the entry which carries the membership.
+/// Encodes `membership` with its position `at`. `at` is `None` in two cases: for the empty membership before the first
+/// entry, and for a membership that is stored in an entry, which has its own position.
 pub(crate) fn encode(at: Option<LogPosition>, membership: &Membership) -> Bytes {
     let mut out = vec![VERSION];
     match at {

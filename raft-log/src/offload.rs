@@ -7,8 +7,8 @@ use quorate_lanes::{Lane, lower_priority};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinError;
 
-/// Runs `work` on tokio's blocking pool, or in place when no tokio runtime is there: the simulator has
-/// one thread and must keep its order.
+/// Runs `work` on tokio's blocking pool. Outside of a tokio runtime, `work` runs on the calling thread, because the
+/// simulator has one thread and must stay deterministic.
 pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
     match Handle::try_current() {
         Ok(handle) => handle.spawn_blocking(work).await.map_err(failed),
@@ -34,7 +34,7 @@ pub async fn run_in_lane<T: Send + 'static>(
         && let Ok(pool) = &*LOW_LANE
     {
         let work = move || {
-            // Enter the caller's runtime, because nothing would run a task or a timer on the pool's own.
+            // Enter the caller's runtime, because the pool's own runtime never runs tasks or timers.
             let _entered = caller.enter();
             work()
         };

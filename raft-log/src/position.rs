@@ -5,9 +5,9 @@ use std::fmt;
 /// Number of a Raft group. Group 0 is `meta`, data shards are 1, 2, 3, …
 pub type GroupId = u32;
 
-/// Id of one replica of one group. Allotted once by the whole cluster and never reused, not even
-/// when a shard moves away from a node and back: openraft cannot detect a known id with an empty
-/// log, and that is a split brain.
+/// The id of one replica of one group. An id is unique in the whole cluster and is never reused, not even when a shard
+/// moves away from a node and back. openraft can't detect that a known id has returned with an empty log, which could
+/// cause a split brain.
 pub type ReplicaId = u64;
 
 /// A position in a group's log. An entry is identified by the term of the leader that proposed it and by its index. The
@@ -35,7 +35,7 @@ impl fmt::Display for LogPosition {
     }
 }
 
-/// One replica's log on this node, the unit by which the device stores and forgets things.
+/// Identifies one replica's log on this node. The device stores and erases data by this key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct LogKey {
     /// The group.

@@ -77,7 +77,7 @@ struct Groups<R: AsyncRuntime> {
     shut_down: bool,
 }
 
-/// Forgets a replica whose opening failed or was given up.
+/// A guard that unregisters a replica if opening it fails or is cancelled.
 struct Opening<'a, R: AsyncRuntime> {
     groups: &'a RwLock<Groups<R>>,
     log: LogKey,
@@ -230,7 +230,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         payload: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, NetworkError> {
-        // A new replica of the group may be on this node as well.
+        // The member may be on this node, as a new replica of the same group. In that case, call it directly.
         match self.group(member.group, member.replica) {
             Ok(open) => open.handle_left(payload).await,
             Err(_) => {
@@ -251,9 +251,9 @@ impl<R: AsyncRuntime> RaftLog<R> {
         crate::offload::run_blocking(move || device.reclaim_erased(log)).await?
     }
 
-    /// Makes a replica that isn't open the only voter of its group, and appends `commands`. Once it is opened, it
-    /// commits its whole log. What only other replicas have is lost, and none of them may take part again. The call may
-    /// be repeated.
+    /// Makes a replica that isn't open the only voter of its group, and appends `commands`. Once the replica is opened,
+    /// it commits its whole log. Entries that only other replicas have are lost, and none of those replicas may ever
+    /// take part again. The call may be repeated.
     pub async fn force_only_voter(&self, log: LogKey, commands: Vec<Bytes>) -> io::Result<()> {
         let device = self.device.clone();
         let stored = crate::offload::run_blocking(move || device.recover(log)).await??;
@@ -299,8 +299,8 @@ impl<R: AsyncRuntime> RaftLog<R> {
         self.writer.durable(DeviceOp::Rider(rows)).await
     }
 
-    /// Handles the bulk stream of a peer. See [`Network::append_stream`]. The stream ends at a message for
-    /// whose commands there is no `room`.
+    /// Handles the bulk stream of a peer. See [`Network::append_stream`]. The stream ends at the first message whose
+    /// commands `room` refuses.
     pub fn handle_append(
         &self,
         group: GroupId,
@@ -383,12 +383,12 @@ impl<R: AsyncRuntime> RaftLog<R> {
         self.writer.stats()
     }
 
-    /// Gives back the disk space of purged entries as far as that is cheap. The node should call this periodically.
+    /// Frees the disk space of purged entries, as far as that is cheap. The node should call this periodically.
     pub async fn reclaim(&self) -> io::Result<()> {
         let device = self.device.clone();
         let reclaimed = crate::offload::run_blocking(move || device.reclaim()).await?;
         reclaimed.inspect_err(|error| {
-            // Damage is fatal, because nothing after it could ever be removed, so the disk would fill.
+            // Damage is fatal, because no data after the damaged part could ever be removed, so the disk would fill up.
             if error.kind() == io::ErrorKind::InvalidData {
                 (self.hooks.on_fatal)(&format!("the log is damaged: {error}"));
             }
@@ -407,7 +407,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             group.shutdown().await;
         }
         let writer = self.writer.clone();
-        // Joins a thread that may be in a sync.
+        // Stopping the writer blocks, because it joins a thread that may be in the middle of a sync.
         let _ = crate::offload::run_blocking(move || writer.stop()).await;
     }
 }

@@ -21,7 +21,8 @@ type TokioInstant = <Tokio as AsyncRuntime>::Instant;
 /// Sleeps end up to this much later than asked for.
 const GRID: Duration = Duration::from_millis(15);
 
-/// Sleeps shorter than this end when they were asked to. A periodic sleep is short when its task was late.
+/// Sleeps shorter than this aren't aligned to the grid. A periodic task asks for such a short sleep when it is running
+/// late.
 const EXACT_BELOW: Duration = Duration::from_millis(1);
 
 /// The production runtime.

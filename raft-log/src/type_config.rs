@@ -150,10 +150,10 @@ impl<'de> Deserialize<'de> for Reply {
     }
 }
 
-/// Responds to a proposer and gives its permit back.
+/// Sends the response to a proposer, together with the proposal's permit.
 ///
-/// The permit stays with the entry, not with the caller's future: a caller that gives up leaves its
-/// bytes in flight, and they must keep counting until openraft is done with them.
+/// The permit stays with the entry, not with the caller's future. If a caller gives up, its bytes are still in flight,
+/// and must keep counting against the limit until openraft is done with them.
 pub(crate) struct PermitResponder<R: AsyncRuntime, T: OptionalSend + 'static> {
     permit: Option<OwnedSemaphorePermit>,
     done: OneshotSenderOf<TypeConfig<R>, (T, Option<OwnedSemaphorePermit>)>,

@@ -16,7 +16,7 @@ use crate::machine::Machine;
 use crate::position::{LogKey, LogPosition};
 use crate::type_config::TypeConfig;
 
-/// Stores the first entry of an empty log, which names the voters. It is the same entry on each of them.
+/// Stores the first entry of an empty log, which names the voters. Every initial voter stores the same entry.
 pub(super) async fn store_voters(
     writer: &LogWriter,
     log: LogKey,
@@ -39,8 +39,8 @@ pub(super) async fn first_election<R: AsyncRuntime>(raft: Raft<TypeConfig<R>, Ma
     let wait = raft.wait(Some(delay));
     let begun = wait.metrics(|metrics| metrics.current_term > 0, "the first election");
     if begun.await.is_err() {
-        // The metrics don't show a vote that is being synced, so an election may be under way. A pre-vote keeps this
-        // replica from unseating the winner of that election.
+        // An election may already be under way, because the metrics don't show a vote that is still being synced. Use a
+        // pre-vote, so that this replica doesn't unseat the winner of that election.
         let with_pre_vote = true;
         // The call fails only if the replica has stopped, which its status reports.
         let _ = raft.trigger().elect(with_pre_vote).await;

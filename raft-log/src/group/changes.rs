@@ -36,8 +36,8 @@ pub enum MembershipChange {
     AddLearners(BTreeSet<ReplicaId>),
     /// Removes members without a vote.
     RemoveLearners(BTreeSet<ReplicaId>),
-    /// Makes these members the voters, and the other voters learners. This takes a joint configuration, unless every
-    /// majority of the old voters overlaps every majority of the new ones.
+    /// Makes these members the voters, and demotes the other voters to learners. The change goes through a joint
+    /// configuration, unless every majority of the old voters overlaps every majority of the new ones.
     SetVoters(BTreeSet<ReplicaId>),
     /// Completes a [`SetVoters`](Self::SetVoters) that has stopped at its joint configuration.
     LeaveJoint,
@@ -57,10 +57,10 @@ pub enum MemberProgress {
 /// How far a member may be behind its leader and still count as caught up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MaxLag {
-    /// The time within which the member has to get the entries that the leader has.
+    /// The time within which the member must have received all entries that the leader has.
     pub time: Duration,
-    /// How many committed entries the member may have left to apply after that time. Storing entries can be much faster
-    /// than applying them.
+    /// How many committed entries may still be unapplied on the member after that time. This is checked separately,
+    /// because storing entries can be much faster than applying them.
     pub unapplied_entries: u64,
 }
 
@@ -80,7 +80,7 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Commits a change, but only if the newest membership in the log is still `noted`.
+    /// Commits a change, but only if the newest membership in the log is still the one in `noted`.
     pub async fn change_membership_if(
         &self,
         noted: &GroupMembership,
@@ -116,7 +116,7 @@ impl<R: AsyncRuntime> Group<R> {
         if member == self.replica() {
             return MemberProgress::CaughtUp;
         }
-        // The member is asked directly. In an idle group, a dead member still appears to have the whole log.
+        // Ask the member directly, because in an idle group a dead member still appears to have the whole log.
         if self.request_last_vote(member).await.is_none() {
             return MemberProgress::Silent;
         }
@@ -134,7 +134,8 @@ impl<R: AsyncRuntime> Group<R> {
             .await
         {
             Ok(response) if frame::decode(&response).is_ok_and(is_close) => MemberProgress::CaughtUp,
-            // An earlier release doesn't know the request.
+            // An earlier release doesn't know this request, so its applied index can't be checked. Count it as caught
+            // up.
             Err(NetworkError::Refused(_)) => MemberProgress::CaughtUp,
             _ => MemberProgress::Lagging,
         }

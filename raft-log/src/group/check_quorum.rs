@@ -2,7 +2,8 @@
 //!
 //! A follower that hears from its leader votes for no other candidate. If that leader can't commit, one such follower
 //! may keep a connected majority from electing a new leader. So the leader sends neither heartbeats nor entries until a
-//! majority responds again. To detect that, it asks the voters for their last votes, which renews no lease.
+//! majority responds again. To find out when that happens, it asks the voters for their last votes, because this
+//! request doesn't renew their leases.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -92,10 +93,10 @@ impl<R: AsyncRuntime> Group<R> {
         let request = VoteRequest {
             vote: frame::from_stored(vote),
             last_log_id: self.last_position().map(log_id),
-            // This overrides the leader's own lease.
+            // Mark the request as a leadership transfer, so that it overrides this leader's own lease.
             leadership_transfer_from: self.inner.view.vote().map(frame::from_stored),
         };
-        // If this fails, the next probe finds the same term.
+        // A failure can be ignored, because the next probe finds the same term and tries again.
         let _ = self.inner.raft.vote(request).await;
     }
 }

@@ -1,8 +1,9 @@
 //! Finds out whether a replica has left its group for good.
 //!
-//! A replica that is removed may never learn of it: once the leader has written the entry that removes the replica, it
-//! sends that replica nothing more. And the replica may still be needed. Until the membership without it is committed,
-//! the group may need its vote, or an entry that only it has. So the replica asks whoever leads the group now.
+//! A removed replica may never learn of its removal: once the leader has written the entry that removes the replica, it
+//! sends that replica nothing more. But the replica may still be needed. Until the new membership is committed, the
+//! group may need the replica's vote, or an entry that only this replica has. So the replica asks the group's current
+//! leader.
 //!
 //! The leader first confirms that a majority still follows it, and then responds from its newest membership. If that
 //! membership is committed and no change is under way, every later leader has the same membership or a later one. A
@@ -22,7 +23,8 @@ use crate::position::ReplicaId;
 pub(crate) type LeftRequest = (u64, ReplicaId);
 
 impl<R: AsyncRuntime> Group<R> {
-    /// Returns whether a replica has left this group. `false` also means that this replica can't tell.
+    /// Responds to the question whether a replica has left this group. The response is also `false` if this replica
+    /// can't tell.
     pub(crate) async fn handle_left(&self, payload: Bytes) -> Result<Bytes, NetworkError> {
         let refused = |error: frame::FrameError| NetworkError::Refused(error.to_string());
         let (millis, replica): LeftRequest = frame::decode(&payload).map_err(refused)?;

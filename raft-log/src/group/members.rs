@@ -82,8 +82,8 @@ fn describe_lag(matched: Option<u64>, last: Option<u64>) -> String {
     }
 }
 
-/// Whether a change of the membership can be decided now. openraft refuses a leader's change until the leader has
-/// committed an entry of its own term. Any other replica responds at once that it doesn't lead.
+/// Whether openraft can decide on a membership change now. A leader can only do so after it has committed an entry of
+/// its own term; until then openraft refuses the change. Any other replica can respond at once that it doesn't lead.
 fn can_change_membership<R: AsyncRuntime>(metrics: &RaftMetrics<TypeConfig<R>>) -> bool {
     let committed_term = metrics.cluster_committed.as_ref().map(|id| position(id).term);
     metrics.state != ServerState::Leader || committed_term == Some(metrics.current_term)
@@ -102,8 +102,8 @@ impl Drop for HandOver<'_> {
 }
 
 impl<R: AsyncRuntime> Group<R> {
-    /// Whether this replica is a voter of a committed membership that isn't joint. Until then, the replica that it
-    /// replaces still counts for the majority.
+    /// Whether this replica is a voter of a committed membership that isn't joint. Until that is true, the replica that
+    /// this one replaces still counts for the majority.
     pub fn has_vote(&self) -> bool {
         let metrics = self.inner.raft.metrics();
         let committed = metrics.borrow_watched().committed_membership_config.clone();

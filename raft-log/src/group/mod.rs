@@ -130,9 +130,9 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     inflight: Arc<Semaphore>,
     /// True while leadership is being handed over: proposals wait.
     handing_over: watch::Sender<bool>,
-    /// Held for writing while the voters change, and for reading during a handover. If leadership were offered to a
-    /// replica that loses its vote meanwhile, nobody would take it, and a leader that is the only voter would never get
-    /// it back.
+    /// Held for writing while the voters change, and for reading during a handover, so that the two never overlap.
+    /// Otherwise leadership could be offered to a replica that is losing its vote. Nobody would then take the
+    /// leadership, and a leader that is the only voter would never get it back.
     voters_lock: Arc<RwLock<()>>,
     reads: rounds::ReadRounds<read::ReadResult>,
     /// Held by the task that probes the voters of a leader without a quorum.
@@ -172,7 +172,8 @@ impl<R: AsyncRuntime> Group<R> {
         config.validate()?;
         let (mut recovered, state) = recover(&parts, log, machine.clone()).await?;
 
-        // No leader's lease can depend on a new replica. Any other replica waits one lease before it votes.
+        // A replica with a stored state waits one lease before it votes. A new replica needn't wait, because no
+        // leader's lease can depend on it.
         let guard = !recovered.is_empty() && !mutant!("no_vote_guard");
         let lacks_voters = recovered.last.is_none() && state.applied().borrow().is_none();
         let bootstrap = config.bootstrap.as_ref().filter(|_| lacks_voters);
@@ -292,7 +293,7 @@ impl<R: AsyncRuntime> Group<R> {
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(log = %self.inner.log, %error, "the group did not stop cleanly");
         }
-        // Streams that wait for absent members are released here, because openraft doesn't end them.
+        // Release the streams that wait for absent members, because openraft doesn't end them.
         self.inner.peers.absent.set(Vec::new());
         self.inner.activity.note_change();
     }
@@ -388,8 +389,8 @@ async fn recover<R: AsyncRuntime>(
     Ok((recovered, state))
 }
 
-/// A planted bug: truncates the log to the last commit index that this replica knew. The leader may have committed
-/// later entries with its acknowledgement.
+/// A planted bug: truncates the log to the last commit index that this replica knew. That can lose data, because the
+/// leader may have counted this replica's acknowledgement to commit later entries.
 async fn truncate_to_committed(
     writer: &LogWriter,
     log: LogKey,

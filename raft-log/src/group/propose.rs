@@ -70,7 +70,7 @@ pub enum ProposeError {
 /// The outcome of one attempt.
 enum Try {
     Done(Result<Committed, ProposeError>),
-    /// Not proposed, for a transient reason. The permit is returned.
+    /// The command was not proposed, for a transient reason. The permit is handed back for the next attempt.
     Again(OwnedSemaphorePermit),
 }
 
@@ -82,8 +82,8 @@ impl<R: AsyncRuntime> Group<R> {
         self.propose_within(command, timeout).await
     }
 
-    /// Proposes a command and waits until it is committed and applied here, at most `timeout`.
-    /// A caller that stops waiting does not take the command back.
+    /// Proposes a command, and waits at most `timeout` until it is committed and applied here. Dropping the future
+    /// doesn't withdraw the command.
     // `inline(never)` lets other crates reuse one compiled copy of this generic function. Boxing the future extends
     // that to everything that it awaits.
     #[inline(never)]
@@ -103,8 +103,8 @@ impl<R: AsyncRuntime> Group<R> {
             if self.inner.is_stalled() {
                 return Err(ProposeError::Stalled);
             }
-            // This is checked before anything is proposed, so that the outcome is known. If another replica leads, the
-            // attempt below fails with `NotLeader` instead.
+            // Check the quorum before proposing, so that the caller gets a definite error instead of an unknown
+            // outcome. If another replica leads, the attempt below fails with `NotLeader` instead.
             if let Some(age) = self.inner.quorum_lost()
                 && self.inner.status.borrow().leader == Some(self.replica())
             {

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::{Group, WaitError};
 
-/// How long openraft may take to note that the state machine is durable.
+/// How long openraft may take to register the state machine's durable position.
 const SNAPSHOT_NOTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why nothing was purged.
@@ -27,9 +27,9 @@ pub enum PurgeError {
 }
 
 impl<R: AsyncRuntime> Group<R> {
-    /// Purges entries up to `upto_index`, but no entry that the state machine has not made durable or that the
-    /// receiver of a snapshot still needs. Returns the index that openraft was asked to purge up to, or `None` for
-    /// nothing. openraft purges when no replication uses the entries.
+    /// Purges entries up to `upto_index`. Entries are kept if the state machine hasn't made them durable, or if the
+    /// receiver of a snapshot still needs them. Returns the index that openraft was asked to purge up to, or `None` if
+    /// there is nothing to purge. openraft carries out the purge once no replication uses the entries.
     pub async fn purge(&self, upto_index: u64) -> Result<Option<u64>, PurgeError> {
         let machine = self.inner.machine.machine.clone();
         let durable = crate::offload::run_blocking(move || machine.durable())
@@ -53,7 +53,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
         let stopped = |fatal: openraft::errors::Fatal<_>| PurgeError::Stopped(fatal.to_string());
         if status.snapshot.is_none_or(|snapshot| snapshot.index < upto) {
-            // openraft only purges entries that a snapshot covers. "Building" one reports the durable position to it.
+            // openraft only purges entries that a snapshot covers. So trigger a snapshot, which builds nothing but
+            // reports the durable position to openraft.
             self.inner.raft.trigger().snapshot().await.map_err(stopped)?;
             let noted = |s: &super::GroupStatus| s.snapshot.is_some_and(|snapshot| snapshot.index >= upto);
             self.wait_for("durable state noted", SNAPSHOT_NOTE_TIMEOUT, noted)

@@ -3,13 +3,13 @@
 //! - **A leader** is named in node heartbeats while all members have its whole log, or while it makes progress.
 //!   Otherwise openraft sends its own heartbeats. Unlike node heartbeats, these stop if openraft hangs on its disk, and
 //!   their responses wait for the followers' disks.
-//! - **A member whose node is down** is *absent* if the others are a majority. The leader waits neither for its
-//!   confirmations nor for its log, and sends it nothing but its part of node heartbeats (`net/absent.rs`).
+//! - **A member whose node is down** is *absent* if the other members are a majority. The leader doesn't wait for an
+//!   absent member to confirm heartbeats or to catch up, and sends it only node heartbeats (`net/absent.rs`).
 //! - **A follower** confirms a heartbeat only if it has the vote and the entries that the leader believes it to have.
 //!   Otherwise it gets an openraft heartbeat, which repairs the difference. A newer commit index is passed to openraft.
 //! - **A leader without a quorum** is named in no node heartbeat, and sends no openraft heartbeats (`check_quorum.rs`).
 //! - **A silent leader** makes a follower turn openraft's election timer on, after the lease and an election timeout. A
-//!   restarted node leads nothing, so its node heartbeats name none of the groups that it led before.
+//!   restarted node leads no group, so its node heartbeats name none of the groups that it led before.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -37,20 +37,20 @@ use crate::type_config::{TypeConfig, log_id, position, random_fraction};
 
 type Metrics<R> = RaftMetrics<TypeConfig<R>>;
 
-/// What a group needs of the node's timers while nothing in it changes.
+/// What a group needs from the node's timers for as long as its state doesn't change.
 pub(crate) enum Standing<I> {
-    /// The group has to be checked each time.
+    /// The group has to be checked each time that the timers run.
     Active,
     /// The group's part of the node heartbeats may be repeated.
     QuiescentLeader,
-    /// The group needs nothing for as long as this shared time of its leader's heartbeats keeps advancing.
+    /// The group needs no check for as long as its leader's node heartbeats keep advancing this shared time.
     QuiescentFollower(SharedTime<I>),
 }
 
-/// The node heartbeats that are being put together, as one group sees them.
+/// The interface through which one group adds its part to the node heartbeats that are being built.
 pub(crate) trait NodeHeartbeats<I> {
-    /// Returns the time that advances whenever all of these heartbeats are confirmed, apart from those for nodes that
-    /// are down.
+    /// Returns the time that advances whenever all of these heartbeats are confirmed. Heartbeats to nodes that are down
+    /// don't have to be confirmed.
     fn confirmed(&self) -> &SharedTime<I>;
 
     /// Whether the node of a member is down. The call also makes sure that the node gets a heartbeat in this round,
@@ -66,7 +66,7 @@ pub(crate) enum Confirmation {
     InStep,
     /// The follower follows the leader, and passes the heartbeat on to openraft.
     CatchingUp,
-    /// The leader has to send a heartbeat of its own.
+    /// The follower can't confirm the heartbeat, so the leader has to send an openraft heartbeat.
     Refused,
 }
 
@@ -75,8 +75,9 @@ pub(super) struct Quiescence<R: AsyncRuntime> {
     metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
     beats: Beats<R::Instant>,
     timers: Mutex<Timers<R::Instant>>,
-    /// `sending` is held by the task that asks openraft to send a heartbeat, and `receiving` by the task that passes it
-    /// a received heartbeat. So if openraft hangs, the node's timers don't wait for it, and such tasks don't pile up.
+    /// The task that asks openraft to send a heartbeat holds `sending`, and the task that passes a received heartbeat
+    /// to openraft holds `receiving`. So if openraft hangs, the node's timers don't wait for it, and such tasks don't
+    /// pile up.
     sending: Arc<Semaphore>,
     receiving: Arc<Semaphore>,
 }
@@ -85,16 +86,17 @@ struct Timers<I> {
     /// When the next heartbeat is due. `None` unless this replica leads.
     next_heartbeat: Option<I>,
     last_heartbeat: I,
-    /// The applied index at the last heartbeat, if there was work left then.
+    /// The applied index at the last heartbeat, if the group had unfinished work then. If the index is unchanged at the
+    /// next heartbeat, the group counts as stuck.
     busy_at: Option<Option<u64>>,
     /// The last term in which this replica has offered its leadership to another.
     offered_in: Option<u64>,
-    /// Whether this replica may campaign at all. It may not at first after a restart, or while a new group leaves its
-    /// first election to another voter.
+    /// Whether this replica may campaign at all. This is false for some time after a restart, and while the replica
+    /// leaves the first election of a new group to another voter.
     are_elections_allowed: bool,
     /// Whether the leader has been silent for so long that openraft has to watch for the election timeout.
     is_leader_overdue: bool,
-    /// Replaces openraft's own random election timeout, which has long expired in a quiescent group.
+    /// The random election timeout. It replaces openraft's own, which has long expired in a quiescent group.
     election_timeout: Duration,
     /// The time from which this replica may campaign. It is set while the replica hears from no leader.
     campaign_at: Option<I>,
@@ -143,7 +145,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         self.activity.note_change();
     }
 
-    /// Does what is due at `now`. Returns when to call it next, and what the group needs until something changes.
+    /// Runs the timers that are due at `now`. Returns the time of the next call, and what the group needs from the
+    /// timers until its state changes.
     pub(crate) fn run_timers(
         self: &Arc<Self>,
         now: R::Instant,
@@ -154,8 +157,9 @@ impl<R: AsyncRuntime> GroupInner<R> {
         let mut standing = Standing::Active;
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         if self.peers.flags.has_missed.swap(false, Relaxed) {
-            // A heartbeat got no response in time, so the next one is due one interval after the last. These times
-            // aren't updated while node heartbeats are merely repeated, so in that case it is due at once.
+            // A heartbeat got no response in time, so the next heartbeat is due one interval after the last.
+            // `last_heartbeat` isn't updated while node heartbeats are merely repeated, so in that case the next
+            // heartbeat is due at once.
             timers.next_heartbeat = timers.next_heartbeat.min(Some(timers.last_heartbeat + interval));
         }
         let due = if self.contact.leads() {
@@ -211,7 +215,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 
     /// Returns an additional random delay for a campaign. Two campaigns split the vote if they begin less than half a
-    /// round trip apart, and between regions, the random part of the election timeout is too short to prevent that.
+    /// round trip apart. Between regions, the random part of the election timeout alone is too short to prevent that.
     fn campaign_pause(&self) -> Duration {
         let status = self.status.borrow();
         let rivals = status
@@ -248,7 +252,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         self.raft.runtime_config().elect(is_on);
     }
 
-    /// Adds a heartbeat for each other member. Returns `None` if the group has to send its own instead.
+    /// Adds a part for each other member to the node heartbeats. Returns `None` if the group has to send openraft's
+    /// heartbeats instead.
     fn add_heartbeats(
         &self,
         timers: &mut Timers<R::Instant>,
@@ -307,7 +312,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         if let Ok(turn) = self.quiescence.sending.clone().try_acquire_owned() {
             let raft = self.raft.clone();
             drop(R::spawn(async move {
-                // The status reports a group that has stopped.
+                // An error can be ignored: it means that the group has stopped, which its status reports.
                 let _ = raft.trigger().heartbeat().await;
                 drop(turn);
             }));
@@ -351,22 +356,24 @@ impl<R: AsyncRuntime> GroupInner<R> {
         }
         self.contact.heard_by_node_heartbeat();
         if self.contact.share(heard) {
-            // An earlier node heartbeat that named this group may be repeated, but its shared time no longer reaches
-            // the group. Noting a change forces the next heartbeat to be checked in full.
+            // The group now follows a new shared time. An earlier node heartbeat that named this group may still be
+            // repeated, but advancing its shared time would no longer reach the group. So note a change, which forces
+            // the next heartbeat to be checked in full.
             self.activity.note_change();
         }
         self.peers.confirmations.follow(heartbeat.term, heard);
         let timers = &mut *self.quiescence.timers.lock();
         let lacks_commit = self.view.committed() < heartbeat.commit.min(heartbeat.matched)
             && !mutant!("quiescent_follower_misses_commit");
-        // A replica whose leader is overdue may be asking for pre-votes, until openraft hears from the leader too.
+        // If the leader was overdue, this replica may be asking for pre-votes, and stops only when openraft hears from
+        // the leader. So in that case the heartbeat is passed on to openraft too.
         if !lacks_commit && !timers.is_leader_overdue {
             return Confirmation::InStep;
         }
         if let Ok(turn) = self.quiescence.receiving.clone().try_acquire_owned() {
             let raft = self.raft.clone();
             drop(R::spawn(async move {
-                // If this fails, the next node heartbeat finds the same difference.
+                // A failure can be ignored, because the next node heartbeat finds the same difference and tries again.
                 let _ = raft.append_entries(request).await;
                 drop(turn);
             }));
@@ -375,9 +382,9 @@ impl<R: AsyncRuntime> GroupInner<R> {
         Confirmation::CatchingUp
     }
 
-    /// Renews openraft's lease if node heartbeats have kept the real lease alive. openraft appends nothing without a
-    /// lease. No message is sent, because the heartbeats for the renewal are answered from
-    /// [`Confirmations`](crate::confirmations::Confirmations).
+    /// Renews openraft's lease if node heartbeats have confirmed the leadership in the meantime. That is needed because
+    /// openraft appends nothing without a lease. No message is sent, because the heartbeats for the renewal are
+    /// answered from [`Confirmations`](crate::confirmations::Confirmations).
     pub(super) async fn renew_lease(&self) {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         let oldest = self.config.election_timeout_max().saturating_sub(interval);

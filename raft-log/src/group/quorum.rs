@@ -1,7 +1,8 @@
 //! Detects that a replica has been without a working quorum for too long (RFT-12).
 //!
-//! A leader that lost its quorum stays leader: no message deposes it. A follower keeps naming a leader that is dead.
-//! Requests would wait for a majority that may be gone for hours, so they fail after a timeout instead.
+//! A leader that has lost its quorum remains leader, because no message deposes it. Likewise, a follower keeps
+//! reporting a dead leader as its leader. Requests would then wait for a majority that may be gone for hours, so they
+//! fail after a timeout instead.
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use super::{Group, GroupInner};
 /// Why the group can make no progress.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Unavailable {
-    /// No sign of a quorum for this time.
+    /// The replica has had no contact with a quorum for this duration.
     QuorumLost(Duration),
     /// The device of the log does not respond.
     Stalled,
@@ -42,7 +43,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
         limit + allowances.max().unwrap_or_default()
     }
 
-    /// Returns how long there has been no sign of a quorum, if that exceeds the limit.
+    /// Returns the time since the last contact with a quorum, if that time exceeds the limit.
     pub(super) fn quorum_lost(&self) -> Option<Duration> {
         let age = self.contact.age();
         (age > self.quorum_limit(age)).then_some(age)
@@ -60,7 +61,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 
     /// Wakes [`until_quorum_lost`](Self::until_quorum_lost) if the quorum is lost. Otherwise returns the shortest time
-    /// after which it can be.
+    /// after which the quorum could count as lost.
     pub(super) fn run_quorum_timer(&self) -> Option<Duration> {
         let age = self.contact.age();
         let left = self.quorum_limit(age).checked_sub(age);
@@ -78,7 +79,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
     /// Waits until this replica can make no progress as leader, and returns the cause.
     pub(super) async fn until_unavailable(&self) -> Unavailable {
         let mut stalled = self.stalled.clone();
-        // A closed channel means that the log is shutting down, which others notice.
+        // A closed channel means that the log is shutting down. That is handled elsewhere, so don't report it as a
+        // stall.
         let until_stalled = async move {
             if stalled.wait_for(|stalled| *stalled).await.is_err() {
                 std::future::pending::<()>().await;
@@ -92,19 +94,20 @@ impl<R: AsyncRuntime> GroupInner<R> {
 }
 
 impl<R: AsyncRuntime> Group<R> {
-    /// How long ago there was a sign that this replica belongs to a working quorum.
+    /// Returns the time since this replica last had contact with a working quorum.
     pub fn quorum_age(&self) -> Duration {
         self.inner.contact.age()
     }
 
-    /// Returns how long there has been no sign of a quorum, if that is longer than
-    /// [`GroupConfig::quorum_timeout_ms`](crate::GroupConfig::quorum_timeout_ms), plus two election timeouts and an
-    /// allowance for distant voters if this replica does not lead. This call is cheap.
+    /// Returns the time since the last contact with a quorum, if that exceeds the limit. On a leader, the limit is
+    /// [`GroupConfig::quorum_timeout_ms`](crate::GroupConfig::quorum_timeout_ms). Other replicas add two election
+    /// timeouts and an allowance for distant voters. This call is cheap.
     pub fn quorum_lost(&self) -> Option<Duration> {
         self.inner.quorum_lost()
     }
 
-    /// Waits until [`quorum_lost`](Self::quorum_lost). Returns the time since the last contact with the quorum.
+    /// Waits until [`quorum_lost`](Self::quorum_lost) returns `Some`. Returns the time since the last contact with the
+    /// quorum.
     pub async fn until_quorum_lost(&self) -> Duration {
         self.inner.until_quorum_lost().await
     }

@@ -1,8 +1,7 @@
 //! Confirms leadership for a read index with a quorum of votes.
 //!
-//! Before a leader gives out a read index, it must know that no other leader was elected before the read began
-//! (RDS-1). It learns from the voters which leader they follow. A majority that follows it, itself included, is
-//! enough:
+//! Before a leader gives out a read index, it must know that no other leader was elected before the read began (RDS-1).
+//! It asks the voters which leader they follow. It is enough that a majority, including the leader itself, follows it:
 //!
 //! - **What a response proves.** If a replica follows the leader of a term when it is asked, it has not voted in a
 //!   later term yet. The terms of its votes only rise, and it sends no vote before [`LogView::vote`] shows it (RFT-2).
@@ -10,23 +9,24 @@
 //!   leader, and every acknowledged write was committed by this leader or an earlier one.
 //! - **Every request is sent after the read began.** A response says nothing about votes given after it. So a late
 //!   response to an earlier request proves nothing for this read, and each response must be tied to its own request.
-//!   openraft's own confirmation is not used because it breaks this rule: it also counts the response to entries as
-//!   the response to a later message that ends at the same entry. A replica that asks for a read index sends its last
-//!   vote with the request, so the leader need not ask it.
+//!   openraft's own confirmation is not used, because it breaks this rule: it also counts a response to entries as the
+//!   response to a later message that ends at the same entry. A replica that asks for a read index sends its last vote
+//!   with the request, so the leader need not ask that replica.
 //! - **While voters change**, a leader needs a majority of the old voters and a majority of the new ones, so both
 //!   majorities have to follow. The voter sets come from the newest membership in the leader's log, at some moment
 //!   after the read began. Any other leader's newest membership is the same or an adjacent one, so each of its
 //!   majorities shares a voter with each majority of this membership.
-//! - **A leader that restarted** has forgotten what it committed, though all may still follow it, itself included. It
-//!   leads no more until it is elected again.
-//! - **A new leader** does not know how much was committed in earlier terms. It does once an entry of its own term is
-//!   committed, and it responds no sooner.
-//! - **A single voter** is its own majority. **Learners** don't vote, so what they say does not count.
+//! - **A leader that restarted** has forgotten what it committed, although the votes of all replicas, including its
+//!   own, may still name it. So it doesn't act as leader until it is elected again.
+//! - **A new leader** does not know how much was committed in earlier terms. It learns that when an entry of its own
+//!   term is committed, and gives out no read index before then.
+//! - **A single voter** is its own majority. **Learners** don't vote, so their responses don't count.
 //!
 //! No clock and no lease is needed.
 //!
 //! The read index is the newest entry that the leader knows to be committed, whether or not the leader has applied it.
-//! Another replica may already have applied it and shown it to a reader, and a later reader must not see less (RDS-6).
+//! Another replica may already have applied that entry and shown it to a reader, and a later reader must not see less
+//! (RDS-6).
 //!
 //! [`LogView::vote`]: crate::log::LogView
 
@@ -122,7 +122,8 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Returns the index of the newest entry that this leader knows to be committed, if that entry is from `term`.
     pub(super) fn committed_in(&self, term: u64) -> Option<u64> {
-        // openraft sends a commit index to followers before it updates the log's view.
+        // Also consider the commit indexes that were sent, because openraft sends a commit index to followers before it
+        // updates the log's view.
         let mut newest = self
             .inner
             .view
@@ -134,8 +135,8 @@ impl<R: AsyncRuntime> Group<R> {
         newest.filter(|at| at.term == term).map(|at| at.index)
     }
 
-    /// This replica's leadership according to openraft's metrics. `None` if it does not lead, and briefly after a
-    /// membership change, which reaches the metrics a little after the log.
+    /// Returns this replica's leadership according to openraft's metrics, or `None` if it does not lead. Also returns
+    /// `None` briefly after a membership change, because the change reaches the metrics a little later than the log.
     fn leadership_in_metrics(&self) -> Option<Leadership> {
         let metrics = self.inner.raft.metrics();
         let metrics = metrics.borrow_watched();

@@ -1,8 +1,10 @@
 //! Batches concurrent reads into rounds of leadership confirmation.
 //!
 //! A caller joins the round that has not started yet, because a running round may have taken its index before the call.
-//! A round belongs to all its callers, and runs while any of them waits. If it ended when the caller that began it gave
-//! up, the caller with the least time left would begin each new round. On a slow link, no round would then ever finish.
+//!
+//! A round belongs to all its callers, and keeps running while any of them waits. Suppose instead that it were
+//! cancelled when the caller that started it gives up. Then each new round would be started by the caller with the
+//! least time left, and on a slow link no round would ever finish.
 
 use std::sync::Arc;
 
@@ -32,7 +34,7 @@ impl<T> Default for ReadRounds<T> {
 }
 
 impl<T: Clone + Send + Sync + 'static> ReadRounds<T> {
-    /// The result of a round that starts after this call. `confirm` makes that round if there is none yet.
+    /// Returns the result of a round that starts after this call. If no such round exists yet, `confirm` creates it.
     pub(super) fn join<F>(&self, confirm: impl FnOnce() -> F) -> Shared<ReadRound<T>>
     where
         F: Future<Output = T> + Send + 'static,

@@ -20,8 +20,9 @@ use crate::type_config::{TypeConfig, position};
 /// Called once for a group that stopped because of an error, with the reason.
 pub(crate) type OnGroupFatal = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
 
-/// Watchers are notified of the log's progress at most this often, and of new leaders and members at once. While node
-/// heartbeats keep a group alive and nobody waits, watchers are notified only at the pace of those heartbeats.
+/// The minimum interval between notifications of watchers about the log's progress. New leaders and members are
+/// reported at once. While the group is kept alive by node heartbeats and no task waits for progress, watchers are
+/// notified only as often as those heartbeats are sent.
 const GATHER: Duration = Duration::from_millis(60);
 
 /// The role of a replica in its group.
@@ -33,7 +34,7 @@ pub enum Role {
     Follower,
     /// Asks for votes.
     Candidate,
-    /// Leads. Whether a quorum still follows is known only by [`Group::read_index`].
+    /// The replica leads. Only [`Group::read_index`] can tell whether a quorum still follows it.
     Leader,
     /// Has stopped.
     Stopped,
@@ -58,7 +59,7 @@ pub struct GroupStatus {
     pub committed: Option<LogPosition>,
     /// The newest entry applied.
     pub applied: Option<LogPosition>,
-    /// Up to where the state machine reported itself durable, when last asked.
+    /// The position up to which the state machine was durable when it was last asked.
     pub snapshot: Option<LogPosition>,
     /// The newest entry purged.
     pub purged: Option<LogPosition>,
@@ -79,7 +80,7 @@ impl GroupStatus {
     }
 }
 
-/// The part of a [`GroupStatus`] that elections change, and entries don't.
+/// The part of a [`GroupStatus`] that changes with elections, but not with new entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leadership {
     /// The role of this replica.
@@ -204,7 +205,7 @@ pub(super) fn follow<R: AsyncRuntime>(
             let rank = |replica| peers.network.rank(Target { group, replica });
             peers.confirmations.set_voters(&status.voters);
             peers.spares.choose(&status.voters, &status.matched, rank);
-            // A leader has no more use for entries that it has applied and that all followers have.
+            // On a leader, release from memory the entries that it has applied and that all followers have.
             let applied = status.applied.map(|at| at.index);
             if let Some(index) = status.matched.values().copied().fold(applied, Ord::min) {
                 inner.view.release(index);
@@ -310,7 +311,7 @@ impl<R: AsyncRuntime> Group<R> {
             loop {
                 let status = watch.borrow_and_update().clone();
                 let is_last = status.role == Role::Stopped;
-                // The watched status may be older than this call.
+                // Check the current status too, because the watched status may be older than this call.
                 if condition(&status) && (is_last || condition(&self.status())) {
                     return Ok(status);
                 }

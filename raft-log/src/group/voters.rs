@@ -1,4 +1,4 @@
-//! Asks voters for their last vote, when a read has no other confirmation of leadership.
+//! Asks voters for their last votes, if a read has no other confirmation of leadership.
 
 use std::collections::BTreeSet;
 

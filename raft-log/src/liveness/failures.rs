@@ -16,7 +16,8 @@ pub(super) enum Peer {
     Replica(Target),
 }
 
-/// Until a peer has been silent for this long, groups try everything to reach it. Failovers are over by then.
+/// How long a peer must be silent to count as down. Until then, each group keeps trying to reach it. Failovers have
+/// finished within this time.
 const DOWN_AFTER: Duration = Duration::from_secs(2);
 
 /// Heartbeats to one peer that have failed in a row.
@@ -35,7 +36,8 @@ impl<I: Instant> FailingPeers<I> {
         Self(BTreeMap::new())
     }
 
-    /// Notes that a heartbeat which was sent at `sent` has no response. The next one is sent within a `lease`.
+    /// Records that the heartbeat which was sent at `sent` got no response. The next heartbeat is sent within `lease`,
+    /// so the record expires after two leases.
     pub(super) fn note_failure(&mut self, peer: Peer, sent: I, lease: Duration) {
         let known = self.0.get(&peer).filter(|known| sent < known.valid_until);
         let failures = Failures {

@@ -1,14 +1,15 @@
 //! The timers of all groups of a node, and one heartbeat for each peer.
 //!
-//! A *node heartbeat* says, for each group that this node leads and the peer follows, what that group's own heartbeat
-//! would say. The peer compares it with its replica, and answers which groups it can't confirm. Neither side wakes a
-//! group for that, so an idle group is *quiescent*: it has no timer, runs no task, and sends no message. While all
-//! groups of a node are quiescent, the same messages are repeated without checking the groups ([`crate::activity`]).
-//! That also holds if a peer is down: its heartbeat only serves to find out when it is back.
+//! A *node heartbeat* has one part for each group that this node leads and the peer follows. The part says what that
+//! group's own heartbeat would say. The peer compares each part with its replica, and responds with the groups that it
+//! can't confirm. Neither side wakes a group to do this, so an idle group is *quiescent*: it has no timer, runs no
+//! task, and sends no message. While all groups of a node are quiescent, the same messages are repeated without
+//! checking the groups ([`crate::activity`]). They are repeated even if a peer is down. The heartbeat to that peer then
+//! only serves to detect its return.
 //!
 //! The replicas don't negotiate quiescence. A group stays quiescent only for as long as its leader keeps naming it and
-//! its followers keep confirming. In any doubt, the group falls back to Raft's own heartbeats or to an election
-//! (`group/quiescence.rs`).
+//! its followers keep confirming. If anything is uncertain, the group falls back to Raft's own heartbeats or to an
+//! election (`group/quiescence.rs`).
 
 mod failures;
 mod receiver;
@@ -83,7 +84,7 @@ struct Idle<R: AsyncRuntime> {
     leaders: Vec<(SharedTime<R::Instant>, Duration)>,
 }
 
-/// The round that is being put together, while one group adds its heartbeats to it.
+/// One group's access to the round of heartbeats that is being built, while the group adds its parts.
 struct Turn<'a, R: AsyncRuntime> {
     group: &'a Arc<GroupInner<R>>,
     sender: &'a HeartbeatSender<R>,
@@ -140,7 +141,8 @@ impl<R: AsyncRuntime> Timers<R> {
         }
     }
 
-    /// Sends the last heartbeats again if nothing else can be due before the next ones. Returns when those are due.
+    /// Repeats the last round of heartbeats, provided that no group has changed and no other timer can be due before
+    /// the next round. Returns the time of the next round.
     fn repeat(&self, now: R::Instant) -> Option<R::Instant> {
         let idle = self.idle.as_ref()?;
         let beat = self.beats.next(now, idle.rest);
@@ -155,7 +157,7 @@ impl<R: AsyncRuntime> Timers<R> {
         })
     }
 
-    /// Does what is due in each group, and returns when to do so again.
+    /// Runs the due timers of each group, and returns the time of the next run.
     fn look_at_groups(&mut self, now: R::Instant) -> R::Instant {
         let version = self.activity.version();
         let confirmed = SharedTime::new();

@@ -12,7 +12,8 @@ use crate::net::NetworkError;
 use crate::net::frame::{self, FrameError, GroupHeartbeat, Unconfirmed};
 use crate::position::LogKey;
 
-/// Answers node heartbeats, and remembers those that can be confirmed again without checking their groups.
+/// Answers node heartbeats. It caches confirmed heartbeats, so that a repeated heartbeat can be confirmed without
+/// checking its groups again.
 pub(crate) struct HeartbeatReceiver<R: AsyncRuntime> {
     activity: Arc<Activity>,
     /// The heartbeats that were confirmed, usually one for each peer.

@@ -24,9 +24,9 @@ pub(super) struct NodeHeartbeat<R: AsyncRuntime> {
     is_down: bool,
     /// Any replica on the peer, to address the message.
     target: Target,
-    /// Without a response in this time, the next heartbeat is sent early.
+    /// If there is no response within this time, the next heartbeat is sent early.
     interval: Duration,
-    /// A response counts for this long.
+    /// A response counts only if it arrives within this time.
     lease: Duration,
     heartbeats: Vec<GroupHeartbeat>,
     /// The group of each heartbeat.
@@ -85,8 +85,8 @@ impl<R: AsyncRuntime> NodeHeartbeat<R> {
                 Err(_) => group.peers.note_missed(),
             }
             if self.is_down {
-                // The peer has responded although it counted as down. An early heartbeat round ends the member's
-                // absence (`net/absent.rs`).
+                // The peer has responded although it counted as down. Request an early round of heartbeats, which ends
+                // the member's absence (`net/absent.rs`).
                 group.peers.note_missed();
             }
         }
@@ -113,7 +113,7 @@ struct Tally {
 pub(super) struct HeartbeatSender<R: AsyncRuntime> {
     network: Arc<dyn Network>,
     activity: Arc<Activity>,
-    /// The peers whose version is known to take node heartbeats.
+    /// The peers whose version is known to support node heartbeats.
     responsive: Mutex<BTreeSet<Peer>>,
     failing: Mutex<FailingPeers<R::Instant>>,
 }
@@ -138,12 +138,12 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
             .map_or(Peer::Replica(target), Peer::Node)
     }
 
-    /// Sends a new round. Each group learns of each response.
+    /// Sends a new round. Every response is passed on to the groups that it concerns.
     pub(super) fn send(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, now: R::Instant) {
         self.spawn(round, now, false);
     }
 
-    /// Sends a round again. The groups are notified of the responses only if some peer doesn't confirm all of its
+    /// Sends a round again. The groups are notified of the responses only if some peer fails to confirm one of its
     /// groups.
     pub(super) fn repeat(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, now: R::Instant) {
         self.spawn(round, now, true);

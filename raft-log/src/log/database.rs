@@ -59,7 +59,8 @@ pub fn open_database(
 }
 
 fn cut_torn_tail(directory: &Path) -> Result<(), LogDamage> {
-    // The newest segment may be empty. Older ones can't be torn, and the journal finds their damage when it opens.
+    // Check the last two segments, because the newest may be empty. Older segments can't be torn, and the journal
+    // detects their damage when it opens.
     let torn = wal::torn_tail_within(directory, 2)?;
     if torn.is_empty() {
         return Ok(());
@@ -83,9 +84,9 @@ fn cut_torn_tail(directory: &Path) -> Result<(), LogDamage> {
 /// Forwards RocksDB's messages to our log, and aborts the process if a manifest write fails.
 ///
 /// A change whose sync failed may still be in the manifest. If that change ingested a file (`IngestExternalFile`),
-/// RocksDB deletes the file after the failure. Should the change survive, the database can then never be opened again.
-/// RocksDB logs the failure before it deletes anything, on the same thread, so this is the only place to stop it. After
-/// a failed sync the process has to end anyway.
+/// RocksDB deletes the file after the failure. If the change then survives, the manifest names a missing file, and the
+/// database can never be opened again. RocksDB logs the failure before it deletes anything, on the same thread, so this
+/// logger is the only place to prevent the deletion. After a failed sync the process has to end anyway.
 fn logger(is_open: Arc<AtomicBool>) -> InfoLogger {
     let level = if tracing::enabled!(target: "rocksdb", tracing::Level::DEBUG) {
         LogLevel::Info

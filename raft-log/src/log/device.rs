@@ -1,4 +1,4 @@
-//! What the log asks of a device.
+//! The interface of the device that stores the logs.
 
 use std::io;
 use std::ops::Range;
@@ -23,7 +23,7 @@ pub struct StoredVote {
     pub committed: bool,
 }
 
-/// A row that another part of the node wants written with the next synced batch.
+/// A *rider*: a row that another part of the node wants to have written with the log's next synced batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RiderRow {
     /// The column family of the row.
@@ -45,7 +45,7 @@ pub enum DeviceOp {
     Committed(LogKey, Option<LogPosition>),
     /// Removes every entry from this index on.
     Truncate(LogKey, u64),
-    /// Removes the entries of these indexes and records the position of the last one removed.
+    /// Removes the entries in this range of indexes, and records the position of the last removed entry.
     Purge(LogKey, Range<u64>, LogPosition),
     /// Removes everything of one replica.
     Erase(LogKey),
@@ -84,7 +84,7 @@ pub struct RecoveredLog {
 }
 
 impl RecoveredLog {
-    /// True if nothing was ever stored: a replica that is new.
+    /// Whether nothing was ever stored, which means that the replica is new.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -95,8 +95,8 @@ impl RecoveredLog {
 /// All writes come from one thread. A batch is atomic and batches are ordered: what survives a
 /// crash is a prefix of what was written, at least up to the last sync (RFT-1).
 pub trait LogDevice: Send + Sync + 'static {
-    /// Writes `ops` as one atomic batch. With `sync`, this and everything written before is durable
-    /// on return; `ops` may be empty then.
+    /// Writes `ops` as one atomic batch. With `sync`, this batch and all earlier ones are durable when the call
+    /// returns, and `ops` may be empty.
     fn write(&self, ops: &[DeviceOp], sync: bool) -> io::Result<()>;
 
     /// Returns consecutive entries from the start of `range`. Stops before the payloads exceed `max_bytes`, but returns
@@ -109,12 +109,12 @@ pub trait LogDevice: Send + Sync + 'static {
     /// Returns all replicas for which something is stored.
     fn logs(&self) -> io::Result<Vec<LogKey>>;
 
-    /// Gives back the space of purged entries as far as that is cheap. Called from any thread.
+    /// Frees the disk space of purged entries, as far as that is cheap. May be called from any thread.
     fn reclaim(&self) -> io::Result<()> {
         Ok(())
     }
 
-    /// Gives back the space of a log that was erased, as far as that is cheap.
+    /// Frees the disk space of an erased log, as far as that is cheap.
     fn reclaim_erased(&self, _log: LogKey) -> io::Result<()> {
         Ok(())
     }

@@ -35,7 +35,7 @@ pub struct LogReport {
     pub entries: u64,
     /// The total size of the payloads of those entries.
     pub bytes: u64,
-    /// Purged entries whose space is not given back yet.
+    /// The number of purged entries whose space hasn't been freed yet.
     pub leftovers: u64,
     /// The first hundred problems, each with where it was found.
     pub problems: Vec<String>,

@@ -33,7 +33,7 @@ struct DiskState {
     /// The number of mounts so far. A device of an earlier mount fails all operations.
     mounted: u64,
     hold_syncs: bool,
-    /// Syncs that wait for `release_syncs` now.
+    /// The number of syncs that are waiting for `release_syncs`.
     held: usize,
     fail_writes: bool,
     sync_delay: Duration,
@@ -71,8 +71,8 @@ impl MemDisk {
         })
     }
 
-    /// Cuts the power: the mounted device dies, and of the operations not synced only the first
-    /// `surviving` are kept (a WAL may have reached the medium further than it was synced).
+    /// Cuts the power. The mounted device stops working, and only the first `surviving` unsynced operations are kept.
+    /// This models a WAL that has reached the disk beyond its last sync.
     pub fn power_cut(&self, surviving: usize) {
         let mut state = self.shared.state.lock();
         state.mounted += 1;

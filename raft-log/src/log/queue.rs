@@ -1,11 +1,12 @@
 //! The queue of operations that wait for the log writer.
 //!
 //! An operation that must become durable wakes the writer. An operation that only has to be written in order, like a
-//! commit index, waits for the next durable one. A separate write would waste a system call and two context switches.
+//! commit index, waits for the next durable one, because a separate write would waste a system call and two context
+//! switches.
 //!
 //! A sync takes longer the more bytes it covers, so a batch takes only a few entries of the low lane. Later operations
 //! overtake the remaining low-lane entries, until those reach their deadline. The operations of one log keep their
-//! order, and a rider (`DeviceOp::Rider`) overtakes nothing (RFT-18).
+//! order, and a rider (`DeviceOp::Rider`) never overtakes another operation (RFT-18).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use super::request::Request;
 use crate::config::LogOptions;
 use crate::position::LogKey;
 
-/// About how long operations that need no sync wait for one that does.
+/// The approximate maximum time for which an operation that needs no sync waits for an operation that needs one.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// How long a writer that was idle waits for more entries before it writes. The nodes' periodic work is aligned in
@@ -70,7 +71,7 @@ impl Queue {
         self.state.lock().busy += took;
     }
 
-    /// Adds an operation. False if the writer has ended.
+    /// Adds an operation. Returns false if the writer has ended.
     pub(super) fn push(&self, request: Request) -> bool {
         let mut state = self.state.lock();
         if state.closed {
@@ -102,7 +103,8 @@ impl Queue {
         state.closed = true;
         state.urgent = 0;
         let waiting = std::mem::take(&mut state.waiting);
-        // A dropped operation wakes the task that waits for it, which must not find the queue locked.
+        // Unlock first, because dropping an operation wakes the task that waits for it, and that task must not find the
+        // queue locked.
         drop(state);
         drop(waiting);
     }
@@ -167,8 +169,8 @@ impl State {
             let fits = match request.lane {
                 Lane::High => true,
                 Lane::Low if self.busy - came >= options.low_deadline => low_bytes < options.max_batch_bytes,
-                // Low-lane appends are taken oldest first. Otherwise small appends could keep a large one waiting until
-                // its deadline.
+                // Once an append has been left behind, take no later low-lane append. Otherwise small appends could
+                // keep a large one waiting until its deadline.
                 Lane::Low if !overtaken.is_empty() => false,
                 Lane::Low if low_bytes == 0 && !high_waits => true,
                 Lane::Low => low_bytes + request.bytes <= options.low_batch_bytes,

@@ -18,7 +18,7 @@ pub(super) struct Request {
     pub(super) bytes: usize,
     /// The lane of the operation. Only appends are ever in the low lane.
     pub(super) lane: Lane,
-    /// Permits of its lane that this request holds.
+    /// The number of permits that this request holds in its lane's share of the queue.
     pub(super) permits: u32,
     /// The view to notify once this append is written, and the number of the append.
     pub(super) append: Option<(Arc<LogView>, u64)>,

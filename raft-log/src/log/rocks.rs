@@ -1,5 +1,5 @@
-//! Stores logs in two column families of the node's one RocksDB. Without a journal these hold the whole logs, and with
-//! one only their old entries.
+//! Stores logs in two column families of the node's single RocksDB. Without a journal, these column families hold the
+//! whole logs. With a journal, they hold only the old entries.
 
 use std::io;
 use std::ops::Range;
@@ -44,15 +44,16 @@ pub fn column_families() -> Vec<ColumnFamilyDescriptor> {
     ]
 }
 
-/// Sets what the log's guarantees need of the database as a whole.
+/// Sets the database-wide options that the log's guarantees depend on.
 pub fn tune_database(options: &mut Options) {
-    // A tail torn by a power cut is removed before this (`wal/mod.rs`). Any remaining damage means that acknowledged
-    // entries are gone, so refuse to open; the node rejoins under new replica ids.
+    // A tail that a power cut has torn is removed before the database is opened (`wal/mod.rs`). Any remaining damage
+    // means that acknowledged entries are gone, so refuse to open the database. The node then rejoins under new replica
+    // ids.
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     if mutant!("wal_checksum_skipped") {
         options.set_wal_recovery_mode(DBRecoveryMode::SkipAnyCorruptedRecord);
     }
-    // A recycled WAL file ends in old records, which can't be distinguished from later ones.
+    // Don't recycle WAL files: a recycled file ends in old records, which can't be distinguished from newer ones.
     options.set_recycle_log_file_num(0);
     // The rarely written column families have rows in the WAL too. Without a bound they would pin every WAL file.
     options.set_max_total_wal_size(1 << 30);
@@ -309,9 +310,9 @@ impl LogDevice for RocksDevice {
         Ok(logs)
     }
 
-    /// Drops whole files of purged entries, which is durable at once. The row with the purged position is durable too,
-    /// because rows are visible only after their sync. Deleted keys below that position may reappear if a dropped file
-    /// held their deletion, but nothing reads below it (RFT-4).
+    /// Drops the files that hold only purged entries. The drop is durable at once. That is safe, because the row with
+    /// the purged position is durable too: rows are visible only after their sync. Deleted keys below that position may
+    /// reappear if a dropped file held their deletion, but nothing reads below that position (RFT-4).
     fn reclaim(&self) -> io::Result<()> {
         let entries = self.cf(ENTRIES_CF)?;
         for log in self.logs()? {
@@ -328,7 +329,7 @@ impl LogDevice for RocksDevice {
         Ok(())
     }
 
-    /// Drops the files that hold nothing but entries of the log. RocksDB compacts the others eventually.
+    /// Drops the files that hold only entries of this log. RocksDB eventually compacts the other files.
     fn reclaim_erased(&self, log: LogKey) -> io::Result<()> {
         let from = entry_key::from_index(log, 0).to_vec();
         let to = entry_key::end(log);

@@ -8,7 +8,8 @@ const BUCKETS: usize = 26;
 /// Counts of durations in buckets whose upper bounds double, from 1 µs to 16 s and above.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Histogram {
-    /// `(upper bound in µs, count at or below it and above the bound before)`; the last bound is `u64::MAX`.
+    /// Each bucket's inclusive upper bound in µs, and its count. The counts are not cumulative. The last bound is
+    /// `u64::MAX`.
     pub buckets: Vec<(u64, u64)>,
     /// Sum of all durations in µs.
     pub sum_us: u64,

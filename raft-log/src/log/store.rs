@@ -19,7 +19,7 @@ use super::votes::{Saving, Votes};
 use super::writer::LogWriter;
 use crate::type_config::{Entry, LeaderId, LogId, TypeConfig, Vote, log_id, position};
 
-/// Bytes one read of the apply loop takes from the log.
+/// The maximum number of bytes that the apply loop reads from the log at once.
 const APPLY_READ_BYTES: usize = 1 << 20;
 
 /// One group's log. Cheap to clone: clones share the log.
@@ -27,7 +27,7 @@ pub(crate) struct LogStore<R> {
     view: Arc<LogView>,
     writer: Arc<LogWriter>,
     lane: Lane,
-    /// Bytes of payload [`RaftLogReader::limited_get_log_entries`] returns at most.
+    /// The maximum payload, in bytes, that [`RaftLogReader::limited_get_log_entries`] returns.
     max_append_bytes: usize,
     /// Decides how votes are saved. Only the original store uses this, because its clones only read.
     votes: Votes,
@@ -62,7 +62,7 @@ impl<R> LogStore<R> {
         }
     }
 
-    /// Like [`LogView::read`], but an entry that should be there and is not is an error.
+    /// Like [`LogView::read`], but fails if an entry that should exist is missing.
     async fn read(&self, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Record>> {
         let records = self.view.read(range.clone(), max_bytes).await?;
         // The bounds are checked after the read, because a purge or truncation may have come between.
@@ -139,7 +139,7 @@ impl<R: AsyncRuntime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        // The default reads the whole committed range into memory first.
+        // Read in chunks, because openraft's default implementation reads the whole committed range into memory first.
         let chunks = stream::try_unfold((self.clone(), to_range(range)), |(log, rest)| async move {
             if rest.is_empty() {
                 return Ok::<_, io::Error>(None);
@@ -148,7 +148,8 @@ impl<R: AsyncRuntime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
             let Some(last) = records.last() else {
                 return Ok(None);
             };
-            // Only the state machine reads through this stream. On a follower, nothing reads the entries after it.
+            // Only the state machine reads through this stream. On a follower, it is the last reader of these entries,
+            // so release them from memory.
             if !log.view.has_voted_for_itself() {
                 log.view.release(last.position.index);
             }
@@ -181,7 +182,7 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
             voted_for: vote.leader_id.voted_for,
             committed: vote.committed,
         };
-        // Durable before it is visible: RFT-2.
+        // The vote must be durable before it becomes visible (RFT-2).
         let op = |stored| DeviceOp::Vote(self.view.log, stored);
         match self.votes.save(self.view.vote(), vote) {
             Saving::Sync(stored) if !mutant!("vote_not_fsynced") => self.writer.durable(op(stored)).await?,
@@ -220,7 +221,8 @@ impl<R: AsyncRuntime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
-        // A truncation has to be written in order, but needs no sync, because the append that follows brings one.
+        // A truncation has to be written in order, but needs no sync of its own, because the append that follows it is
+        // synced.
         let from = self.view.truncate(last.as_ref().map(position));
         self.writer.order(DeviceOp::Truncate(self.view.log, from))
     }

@@ -12,8 +12,8 @@ use super::device::{LogDevice, RecoveredLog, StoredVote};
 use super::record::{EntryKind, Record};
 use crate::position::{LogKey, LogPosition};
 
-/// The replica's log as it will be once the writer caught up. The newest entries are in memory:
-/// all that are not written yet, and up to a bound the written ones that will be read again.
+/// The replica's log as it will be once the writer has caught up. The newest entries are kept in memory: all entries
+/// that aren't written yet, and a bounded amount of written entries that will be read again.
 pub(crate) struct LogView {
     pub(crate) log: LogKey,
     device: Arc<dyn LogDevice>,
@@ -36,8 +36,8 @@ struct State {
     tail_bytes: usize,
     /// Entries below this index are not expected to be read again.
     wanted_from: u64,
-    /// The index of the newest membership appended since the log was opened. It is `u64::MAX` once that entry was
-    /// truncated, because the newest is unknown then.
+    /// The index of the newest membership that was appended since the log was opened. If that entry is truncated, this
+    /// becomes `u64::MAX`, which means that the newest membership is unknown.
     members: Option<u64>,
     /// Number of the newest append.
     appended: u64,
@@ -118,12 +118,13 @@ impl LogView {
         range.start.max(state.first)..range.end.min(end)
     }
 
-    /// Whether a membership at this index is still the newest.
+    /// Whether the membership at `index` is still the newest one.
     pub(crate) fn has_no_members_after(&self, index: Option<u64>) -> bool {
         self.state.lock().members <= index
     }
 
-    /// Makes `records` readable and returns the number of this append. Refuses a hole.
+    /// Makes `records` readable, and returns the number of this append. Fails if the records would leave a gap in the
+    /// log.
     pub(crate) fn append(&self, records: &[Record]) -> io::Result<u64> {
         let mut state = self.state.lock();
         for record in records {
@@ -135,7 +136,8 @@ impl LogView {
                     ));
                 }
                 Some(_) => {}
-                // Raft begins at 0; openraft's test suite does not.
+                // An empty log starts at its first entry's index. In Raft that is 0, but openraft's test suite uses
+                // other indexes.
                 None => state.first = record.position.index,
             }
             state.last = Some(record.position);

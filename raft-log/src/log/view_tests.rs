@@ -57,7 +57,7 @@ async fn released_entries_leave_memory_once_they_are_written() {
     let append = view.append(&records).unwrap();
     view.release(0);
     assert_eq!(positions(&view, 0..9, 1 << 20).await, [(1, 0), (1, 1), (1, 2)]);
-    // The device gets nothing, so only what is in memory is found.
+    // The test never writes to the device, so reads find only the entries that are still in memory.
     view.written(append);
     assert!(positions(&view, 0..1, 1 << 20).await.is_empty());
     assert_eq!(positions(&view, 1..9, 1 << 20).await, [(1, 1), (1, 2)]);
@@ -116,7 +116,7 @@ async fn what_was_purged_is_gone_even_if_the_device_still_has_it() {
     view.written(append);
     assert_eq!(view.purge(LogPosition::new(1, 1)), 0..2);
     assert_eq!(positions(&view, 0..9, 1 << 20).await, [(1, 2), (1, 3)]);
-    // A snapshot ahead of the log: the next entry follows it.
+    // Purge beyond the end of the log, as installing a snapshot does. The next entry must follow the snapshot.
     assert_eq!(view.purge(LogPosition::new(3, 9)), 2..10);
     assert_eq!(view.bounds().1, Some(LogPosition::new(3, 9)));
     assert!(view.append(&[record(3, 4, 1)]).is_err());

@@ -2,19 +2,19 @@
 //!
 //! openraft waits one election timeout for a vote, and then begins the next election. A replica whose sync takes longer
 //! would be late in every election. So from the second consecutive election on, a replica stores a term that lies in
-//! the future. It can then vote in the terms before that one without a sync. After a crash it starts in the stored term
-//! and refuses to vote in an earlier one. So it never votes twice in a term, which is the only purpose of a stored vote
-//! (RFT-2).
+//! the future. It can then vote in the terms before that one without a sync. After a crash it starts in the stored
+//! term, and refuses to vote in an earlier one. So it never votes twice in a term, and preventing that is the only
+//! purpose of a stored vote (RFT-2).
 //!
-//! The vote in the first election is stored as it is, because a replica that starts in a future term unseats its
-//! leader.
+//! The vote in the first election is stored unchanged, because a replica that restarts in a future term would unseat
+//! its leader.
 
 use quorate_fault::mutant;
 
 use super::device::StoredVote;
 use crate::position::ReplicaId;
 
-/// How many terms ahead a stored term lies.
+/// The number of terms by which a stored future term is ahead of the vote.
 const TERMS_AHEAD: u64 = 16;
 
 /// What has to happen before a vote counts.
@@ -44,7 +44,8 @@ impl Votes {
     pub(super) fn save(&mut self, last: Option<StoredVote>, vote: StoredVote) -> Saving {
         let is_covered = vote.term < self.ahead;
         if vote.committed {
-            // Entries will follow, and openraft takes a saved vote as proof that everything before it is synced.
+            // A committed vote ends the use of the future term. Entries will follow, and openraft takes a saved vote as
+            // proof that everything before it is synced.
             self.ahead = 0;
             return if is_covered {
                 Saving::Order(vote)
@@ -64,8 +65,8 @@ impl Votes {
         }
         Saving::Sync(StoredVote {
             term: self.ahead,
-            // The future vote names this replica, because a leader that learns of a later vote for itself never steps
-            // down, and commits nothing more.
+            // The future vote names this replica instead of the candidate. A leader that learns of a later vote for
+            // itself would never step down, and would commit nothing more.
             voted_for: self.replica,
             committed: false,
         })
@@ -117,7 +118,7 @@ mod tests {
             let mut votes = Votes::of(1);
             let mut last = None;
             let mut term = 1;
-            // The synced vote, and the queued ones after it.
+            // The votes that may survive a crash: the last synced vote, and those that were queued after it.
             let mut may_survive = Vec::new();
             for (later, voted_for, committed) in steps {
                 term += later;

@@ -44,8 +44,8 @@ struct Watchdog {
     abort: Duration,
     /// The batch seen at the last check.
     batch: Option<u64>,
-    /// The number of consecutive checks that found the same batch being written. They are counted instead of timed, so
-    /// that a pause of the whole process is not taken for a stalled device.
+    /// The number of consecutive checks that found the same batch being written. Checks are counted instead of
+    /// measuring time, so that a pause of the whole process isn't mistaken for a stalled device.
     stuck: u32,
     /// The number of checks since the device last took longer than half the timeout.
     calm: u32,
@@ -88,8 +88,9 @@ impl Watchdog {
         self.every * self.stuck
     }
 
-    /// Checks the running write, and returns whether the device is stalled. It counts as stalled from the timeout on,
-    /// until it has worked well for another timeout, because a disk that responds only now and then is no better.
+    /// Checks the running write, and returns whether the device is stalled. The device becomes stalled when a write
+    /// exceeds the timeout. It stays stalled until it has worked well for the length of another timeout, because a disk
+    /// that responds only intermittently is as unusable as one that hangs.
     fn look(&mut self, batch: Option<u64>) -> bool {
         self.stuck = match batch {
             Some(_) if batch == self.batch => self.stuck + 1,
@@ -131,7 +132,7 @@ mod tests {
             }
             *stalled.borrow()
         };
-        // Busy with one batch after another, then with nothing.
+        // The device is not stalled if it writes one batch after another, or if it is idle.
         let busy: Vec<_> = (1..100).map(Some).collect();
         assert!(!looks(&busy));
         assert!(!looks(&[None; 100]));

@@ -120,8 +120,8 @@ impl LogWriter {
         })
     }
 
-    /// Queues an operation that needs order, not durability. It is written along with the next one that
-    /// becomes durable, or after a second.
+    /// Queues an operation that must be written in order, but needn't be durable. It is written along with the next
+    /// operation that must be durable, or after a second.
     pub(crate) fn order(&self, op: DeviceOp) -> io::Result<()> {
         self.push(Request::new(op, false, 0))
     }
@@ -194,7 +194,8 @@ struct Worker {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        // A writer that dies with callbacks pending would leave every group waiting for ever.
+        // Report a panic as fatal, because a writer that dies with pending callbacks would leave every group waiting
+        // forever.
         if std::thread::panicking() {
             (self.on_fatal)("the log writer panicked");
         }

@@ -1,4 +1,4 @@
-//! A [`StateMachine`] as openraft wants it.
+//! Adapts a [`StateMachine`] to openraft's interface.
 
 use std::io;
 use std::marker::PhantomData;
@@ -26,7 +26,7 @@ use crate::type_config::{
 
 /// The maximum number of entries that are applied in one batch.
 const APPLY_BATCH_ENTRIES: usize = 64;
-/// Commands with at least this many bytes are applied on another thread than the runtime's worker.
+/// Commands with at least this many bytes are applied on a blocking thread, instead of on the runtime's worker.
 const APPLY_OFFLOAD_BYTES: usize = 64 << 10;
 /// Like `APPLY_OFFLOAD_BYTES`, but for the low lane. Applying fewer bytes takes about as long as waking a thread.
 const LOW_APPLY_OFFLOAD_BYTES: usize = 4 << 10;
@@ -34,7 +34,7 @@ const LOW_APPLY_OFFLOAD_BYTES: usize = 4 << 10;
 type Meta = SnapshotMeta<CommittedLeaderId, Membership>;
 type Snap = Snapshot<CommittedLeaderId, Membership, SnapshotBody>;
 
-/// What openraft hands around as a snapshot.
+/// The data of a snapshot, which openraft passes around without looking at it.
 pub(crate) enum SnapshotBody {
     /// The local durable state, to be sent.
     Outgoing(Box<dyn SnapshotReader>),
@@ -111,8 +111,8 @@ impl MachineState {
     }
 }
 
-/// An empty snapshot of the state before the first entry. It is returned when openraft forces a snapshot to be built
-/// although nothing is durable yet.
+/// An empty snapshot, which stands for the state before the first entry. It is returned if openraft forces a snapshot
+/// to be built although nothing is durable yet.
 struct NoChunks;
 
 impl SnapshotReader for NoChunks {
@@ -147,8 +147,8 @@ impl<R> Machine<R> {
     }
 }
 
-/// Shows openraft the durable state as a snapshot, so that it allows to purge up to it. Nothing is
-/// built: the state machine makes its state durable by itself.
+/// Presents the durable state to openraft as a snapshot, so that openraft allows the log to be purged up to it. Nothing
+/// is built, because the state machine makes its state durable by itself.
 pub(crate) struct DurablePosition<R>(Machine<R>);
 
 impl<R: AsyncRuntime> RaftSnapshotBuilder<TypeConfig<R>> for DurablePosition<R> {
@@ -196,7 +196,8 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
             }
             crash_point!("apply_before");
             if mutant!("read_index_of_applied") {
-                // Without this delay, a leader has nearly always applied what the others have.
+                // Delay the apply, so that the planted bug can show. Otherwise a leader has nearly always applied as
+                // much as its followers.
                 let pause = Duration::from_millis(R::thread_rng().next_u64() % 100);
                 R::sleep(pause).await;
             }
@@ -221,8 +222,8 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<DurablePosition<R>> {
-        // Before anything is durable, there is no snapshot to report. An error is left to show when the snapshot is
-        // built.
+        // Before anything is durable, there is no snapshot to report. An error is ignored here, because it will occur
+        // again when the snapshot is built.
         match self.state.machine.durable() {
             Ok(Durable { position: None, .. }) if !force => None,
             _ => Some(DurablePosition(Machine::new(self.state.clone(), self.lane))),

@@ -1,4 +1,4 @@
-//! What the log asks of a state machine, and its adapter for openraft.
+//! The interface that a state machine has to implement, and its adapter for openraft.
 
 mod adapter;
 
@@ -24,19 +24,20 @@ pub struct Durable {
 pub enum Payload<'a> {
     /// A proposed command.
     Command(&'a Bytes),
-    /// Nothing, but the position counts as applied.
+    /// An empty entry. It changes nothing, but its position counts as applied.
     Blank,
     /// A membership: opaque bytes to keep and give back from [`StateMachine::durable`].
     Membership(Bytes),
 }
 
-/// A deterministic state machine: what it becomes depends on the entries alone.
+/// A deterministic state machine: its state depends only on the entries.
 ///
-/// Calls come from one thread at a time, except `durable`, `snapshot`, `staged` and `begin_install`, which may run
-/// beside `apply`. Any error stops the group (see [`GroupStatus::fatal`](crate::GroupStatus::fatal)), so errors are for
-/// I/O and corruption only; what is wrong with a command goes into its reply.
+/// Calls come from one thread at a time, except that `durable`, `snapshot`, `staged` and `begin_install` may run
+/// concurrently with `apply`. Any error stops the group (see [`GroupStatus::fatal`](crate::GroupStatus::fatal)). So
+/// return errors only for I/O failures and corruption, and report an invalid command in its reply.
 pub trait StateMachine: Send + Sync + 'static {
-    /// Returns what would be left after a restart now. The entries after that position would be applied again.
+    /// Returns the progress that would survive if the node restarted now. The entries after that position would be
+    /// applied again.
     fn durable(&self) -> io::Result<Durable>;
 
     /// Applies the entry at `position`; positions ascend without holes. Returns the reply, which is
@@ -51,8 +52,8 @@ pub trait StateMachine: Send + Sync + 'static {
     /// [`staged`](Self::staged) reports.
     fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>>;
 
-    /// Whether the machine's snapshots can be large. Large ones are throttled, use the low lane, and wait until the
-    /// receiver has a free slot and disk space for them. Others wait for nothing.
+    /// Whether the machine's snapshots can be large. Large snapshots are throttled, use the low lane, and wait until
+    /// the receiver has a free slot and enough disk space. Small snapshots are sent at once.
     fn is_large(&self) -> bool {
         false
     }
@@ -84,8 +85,8 @@ pub struct SnapshotOut {
 
 /// Reads the content of a snapshot.
 pub trait SnapshotReader: Send {
-    /// Returns the next piece, of at most a few MiB, or `None` at the end. A long search for the next data returns
-    /// empty pieces in between.
+    /// Returns the next piece, of at most a few MiB, or `None` at the end. If finding the next data takes long, the
+    /// reader returns empty pieces in the meantime.
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>>;
 
     /// About how much disk space a [large](StateMachine::is_large) snapshot takes.
@@ -93,8 +94,9 @@ pub trait SnapshotReader: Send {
         Ok(0)
     }
 
-    /// Leaves out what the receiver has [staged](StateMachine::staged). It is called before the first piece is read, and
-    /// not for a receiver of an older version. Returns whether the receiver will keep what arrives.
+    /// Makes the reader skip the data that the receiver has already [staged](StateMachine::staged). This is called
+    /// before the first piece is read, unless the receiver runs an older version. Returns whether the receiver will
+    /// keep the data that arrives, so that a later attempt can resume.
     fn resume(&mut self, _description: &[u8]) -> bool {
         false
     }
@@ -104,8 +106,8 @@ pub trait SnapshotReader: Send {
         0
     }
 
-    /// Returns the section that begins with the next piece, if one does. A backup doesn't read a section that it has
-    /// already.
+    /// If the next piece begins a section, returns that section. A backup uses this to skip sections that it already
+    /// has.
     fn next_section(&self) -> Option<SnapshotSection> {
         None
     }

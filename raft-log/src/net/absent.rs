@@ -14,11 +14,11 @@ use tokio::sync::Notify;
 
 use crate::position::ReplicaId;
 
-/// How often replication to an absent member is tried anyway. It may work where node heartbeats are answered too late
-/// to count.
+/// How often replication to an absent member is tried anyway. Replication may work even if the responses to node
+/// heartbeats arrive too late to count.
 const RETRY_ABSENT: Duration = Duration::from_secs(15);
 
-/// The absent members of a group that is led here.
+/// The absent members of a group that this node leads.
 #[derive(Default)]
 pub(crate) struct AbsentMembers {
     members: Mutex<Vec<ReplicaId>>,
@@ -55,7 +55,7 @@ impl AbsentMembers {
     }
 }
 
-/// Whether the last attempt to replicate to a member is without a response.
+/// Whether the last attempt to replicate to a member has had no response.
 #[derive(Clone, Default)]
 pub(super) struct Attempts(Arc<AtomicBool>);
 

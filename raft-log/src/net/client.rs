@@ -91,8 +91,8 @@ pub(crate) struct Peer<R: AsyncRuntime> {
     target: Target,
     snapshots: SnapshotSender<R>,
     attempts: Attempts,
-    /// Set on the client for heartbeats. It sends AppendEntries as control messages, so that they never wait behind
-    /// bulk data.
+    /// Set if openraft uses this client for heartbeats. Such a client sends AppendEntries as control messages, so that
+    /// they never wait behind bulk data.
     heartbeats: Option<Arc<Heartbeats<R>>>,
 }
 
@@ -109,7 +109,7 @@ impl<R: AsyncRuntime> Peer<R> {
             .peers
             .network
             .control(self.target, kind as u32, payload, timeout);
-        // The transport has the deadline too; this one holds even if the transport forgets it.
+        // The transport gets the timeout too, but enforce it here in case the transport ignores it.
         let response = R::timeout(timeout, call)
             .await
             .unwrap_or(Err(NetworkError::Timeout(timeout)));
@@ -198,7 +198,7 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
                     .note(request.leader_commit.as_ref().map(position));
                 frame::encode_append(request)
             });
-            // A request that cannot be encoded ends the stream, and so do its responses.
+            // A request that cannot be encoded ends the stream of requests, and thereby also the stream of responses.
             let requests = requests
                 .take_while(|r| std::future::ready(r.is_ok()))
                 .filter_map(|r| std::future::ready(r.ok()));
@@ -220,11 +220,12 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
     }
 }
 
-/// Decodes responses and ends the stream with an error once a request waited longer than `limit`.
-/// A stream without unanswered requests may be silent for ever.
+/// Decodes responses, and ends the stream with an error once a request has waited longer than `limit`. A stream without
+/// unanswered requests may be silent forever.
 ///
-/// An end before the last response is an error too, as when the follower has no room. openraft would take it for a success,
-/// keep the entries in flight, and never purge them (FUL-2).
+/// It is also an error if the stream ends before the last response, which happens when the follower has no room.
+/// Without the error, openraft would treat the end as a success, keep the entries in flight, and never purge them
+/// (FUL-2).
 fn with_deadline<R: AsyncRuntime>(
     responses: futures_util::stream::BoxStream<'static, Result<Bytes, NetworkError>>,
     unanswered: Arc<Unanswered<R::Instant>>,
@@ -329,7 +330,8 @@ impl<R: AsyncRuntime> NetSnapshot<C<R>> for Peer<R> {
             return Err(Unreachable::from_string("the local snapshot has no content to send").into());
         };
         if self.attempts.begin() && self.peers.absent.contains(self.target.replica) {
-            // An open snapshot keeps deleted rows on disk. openraft takes a new one for the next attempt.
+            // Drop the snapshot while the member is absent, because an open snapshot keeps deleted rows on disk.
+            // openraft takes a new one for the next attempt.
             drop(reader);
             self.attempts.reset();
             return Err(

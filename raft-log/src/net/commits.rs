@@ -17,8 +17,8 @@ use crate::type_config::TypeConfig;
 /// until a heartbeat carries it.
 pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 
-/// The highest commit index that this replica sent as leader. Followers apply no further, so a read at a follower sees
-/// no later entry.
+/// The highest commit index that this replica has sent as leader. Followers can't apply entries beyond it, so a read at
+/// a follower sees no later entry.
 #[derive(Default)]
 pub(crate) struct SentCommitted(Mutex<Option<LogPosition>>);
 
@@ -34,12 +34,12 @@ impl SentCommitted {
     }
 }
 
-/// Delays a commit index, for at most `wait`, so that it is sent with the next entries instead of in a message of its
-/// own. In a busy group, a spare also gets a pause after each request, in which its entries accumulate.
+/// Delays a commit index for at most `wait`, so that it is sent with the next entries instead of in a message of its
+/// own. In a busy group, the stream to a spare also pauses after each request, so that the spare's entries accumulate.
 ///
-/// openraft notifies followers of each commit at once, which doubles the messages of a group that is busy, and each
-/// message costs both ends about as much as one with entries. A request with entries carries the newest commit index
-/// anyway, and its response also answers all requests before it.
+/// openraft notifies followers of each commit at once, which doubles the messages of a busy group. Each such message
+/// costs both ends about as much as a message with entries. A request with entries carries the newest commit index
+/// anyway, and its response also answers all earlier requests.
 pub(super) fn paced<R, S>(
     input: S,
     wait: Option<Duration>,

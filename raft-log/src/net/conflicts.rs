@@ -13,7 +13,7 @@ use super::peers::Peers;
 use crate::position::ReplicaId;
 use crate::type_config::{TypeConfig, log_id};
 
-/// Adds a hint to `response` if it reports a conflict, and if `member` tells its last entry.
+/// Adds a hint to `response` if it reports a conflict, and if `member` responds to a request for its last entry.
 pub(super) async fn with_hint<R: AsyncRuntime>(
     mut response: AppendResult<TypeConfig<R>>,
     peers: &Peers<R>,

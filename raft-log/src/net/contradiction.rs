@@ -16,7 +16,7 @@ use crate::log::LogView;
 use crate::position::{GroupId, LogPosition, ReplicaId};
 use crate::type_config::{TypeConfig, position};
 
-/// Called once for a replica that a leader contradicts, with what differs.
+/// Called once if a leader's log contradicts a replica's committed entries. The text describes the difference.
 pub(crate) type OnContradiction = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
 
 /// Compares what leaders send with what one replica has committed.
@@ -52,17 +52,18 @@ impl Contradictions {
         self.check(request.vote.leader_id.term, named.map(position))
     }
 
-    /// Refuses a leader of `term` if its log, which contains the positions `named`, lacks what is committed here.
+    /// Refuses a leader of `term` if its log can't contain this replica's committed entries. `named` are positions that
+    /// are known to be in the leader's log.
     ///
-    /// After one such leader, all leaders are refused. The next leader may send a snapshot, and a snapshot names too
-    /// few positions for this check.
+    /// After one such leader, all leaders are refused. That is because the next leader might send a snapshot, which
+    /// names too few positions for this check.
     pub(super) fn check(
         &self,
         term: u64,
         named: impl IntoIterator<Item = LogPosition>,
     ) -> Result<(), NetworkError> {
-        // The committed position is read before the vote. So the vote's term is at least the term of the leader that
-        // committed the entry. Leaders of older terms may legitimately lack that entry.
+        // Read the committed position before the vote, so that the vote's term is at least the term of the leader that
+        // committed the entry. Leaders of older terms aren't checked, because they may legitimately lack that entry.
         let committed = self.view.committed().max(*self.applied.borrow());
         let is_current = self.view.vote().is_none_or(|vote| vote.term <= term);
         if let Some(committed) = committed.filter(|_| is_current)

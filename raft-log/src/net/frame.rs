@@ -110,7 +110,7 @@ pub(crate) struct GroupHeartbeat {
     pub(crate) commit: Option<LogPosition>,
 }
 
-/// The response to a node heartbeat: the positions in its list that were not confirmed, ascending.
+/// The response to a node heartbeat: the ascending indexes of the parts that were not confirmed.
 pub(crate) type Unconfirmed = Vec<u32>;
 
 /// A request for a vote or pre-vote.
@@ -122,8 +122,8 @@ pub(crate) struct VoteCall {
 }
 
 impl VoteCall {
-    /// Returns a pre-vote that is older than any real vote. It changes no state, and every release refuses it with its
-    /// last vote and its last entry.
+    /// Returns a pre-vote request with a term older than any real vote. It changes no state, and every release refuses
+    /// it. The refusal contains the replica's last vote and last entry, which the caller wants to learn.
     pub(crate) fn probe(from: ReplicaId) -> VoteCall {
         VoteCall {
             vote: StoredVote {
@@ -132,7 +132,7 @@ impl VoteCall {
                 committed: false,
             },
             last: None,
-            // Otherwise a replica that has just restarted would not respond.
+            // Without this flag, a replica that has just restarted would not respond.
             leadership_transfer: true,
         }
     }

@@ -1,9 +1,10 @@
 //! Sends openraft's own heartbeats to one member.
 //!
-//! openraft sends a member no heartbeat while the last one is in flight. The round trip to another region is longer
-//! than the heartbeat interval, and one lost heartbeat would hold up all others for a whole lease. So a call returns to
-//! openraft within the interval, and a task waits for the response. A response that comes within the lease is recorded
-//! in [`Confirmations`](crate::confirmations::Confirmations), and openraft gets it as the response to its next heartbeat.
+//! openraft sends a member no heartbeat while the previous one is in flight. That is a problem for two reasons: the
+//! round trip to another region is longer than the heartbeat interval, and one lost heartbeat would hold up all others
+//! for a whole lease. So a call returns to openraft within the interval, and a separate task keeps waiting for the
+//! response. A response that comes within the lease is recorded in
+//! [`Confirmations`](crate::confirmations::Confirmations), and openraft gets it as the response to its next heartbeat.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
-//! Holds that keep a group's log from being purged during a snapshot transfer.
+//! Keeps a group's log from being purged during a snapshot transfer. Each such restriction is called a *hold*.
 //!
-//! If the log after a snapshot is purged while the snapshot is transferred, the snapshot is useless on arrival: the
-//! receiver needs entries that are gone, and the next snapshot starts.
+//! If the entries after a snapshot were purged during the transfer, the snapshot would be useless on arrival: the
+//! receiver would need entries that are gone, and so would need yet another snapshot.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

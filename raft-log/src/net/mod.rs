@@ -77,7 +77,7 @@ impl From<io::Error> for NetworkError {
 /// itself. Every error that it returns is reported to openraft as "unreachable", so that retries back off.
 pub trait Network: Send + Sync + 'static {
     /// Returns the rank of a replica. A leader prefers followers of a low rank for its majority. Groups that prefer the
-    /// same node share messages.
+    /// same node can then share messages.
     fn rank(&self, target: Target) -> u64 {
         target.replica
     }
@@ -93,10 +93,10 @@ pub trait Network: Send + Sync + 'static {
         Duration::ZERO
     }
 
-    /// Opens the bulk stream to a replica: one response per request, in order. Ends when `requests`
-    /// end or the connection breaks. The peer passes both to
+    /// Opens the bulk stream to a replica, which has one response per request, in order. The stream ends when
+    /// `requests` ends or the connection breaks. The peer passes the stream to
     /// [`RaftLog::handle_append`](crate::RaftLog::handle_append). A stream of the high lane must never queue behind the
-    /// bytes of the low one.
+    /// bytes of the low lane.
     fn append_stream(
         &self,
         target: Target,
@@ -115,8 +115,8 @@ pub trait Network: Send + Sync + 'static {
         timeout: Duration,
     ) -> BoxFuture<'static, Result<Bytes, NetworkError>>;
 
-    /// Sends a snapshot: a header and many frames, answered once. Must apply back-pressure: a frame
-    /// is taken from `frames` when the peer can take it. The peer passes it to
+    /// Sends a snapshot as a header and many frames, and returns the single response. The implementation must apply
+    /// backpressure: it takes a frame from `frames` only when the peer can accept it. The peer passes the snapshot to
     /// [`RaftLog::handle_snapshot`](crate::RaftLog::handle_snapshot).
     fn snapshot(
         &self,

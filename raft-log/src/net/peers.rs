@@ -26,7 +26,7 @@ const SHORT_ROUND_TRIP: Duration = Duration::from_millis(10);
 /// lost packet, so this leaves room for three losses in a row.
 const ROUND_TRIPS_OF_SILENCE: u32 = 6;
 
-/// The other members of a group, as this replica deals with them.
+/// This replica's connections to the other members of its group.
 pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) group: GroupId,
     pub(crate) network: Arc<dyn Network>,

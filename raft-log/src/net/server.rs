@@ -27,7 +27,8 @@ use crate::type_config::{EntryPayload, TypeConfig, log_id, position};
 
 type C<R> = TypeConfig<R>;
 
-/// Whether there is room for commands of this size. Entries without a command always have room.
+/// A function that says whether there is room for commands of a given size. Entries without a command are always
+/// accepted.
 pub type Room = Arc<dyn Fn(usize) -> bool + Send + Sync>;
 
 /// Handles the messages of one replica's peers.
@@ -51,8 +52,9 @@ fn refused(error: impl ToString) -> NetworkError {
 }
 
 impl<R: AsyncRuntime> Server<R> {
-    /// Handles a stream of AppendEntries, each in turn. The responses end at the first message that
-    /// cannot be read, has no room or contradicts this replica, and when the group stops.
+    /// Handles a stream of AppendEntries, each in turn. The stream of responses ends when the group stops, or at the
+    /// first message that cannot be decoded, that this node has no room for, or that contradicts this replica's
+    /// committed entries.
     pub(crate) fn append(
         &self,
         requests: BoxStream<'static, Bytes>,
@@ -96,14 +98,14 @@ impl<R: AsyncRuntime> Server<R> {
     pub(crate) async fn heartbeat(&self, payload: Bytes) -> Result<Bytes, NetworkError> {
         let request = frame::decode_append::<R>(&payload).map_err(refused)?;
         self.contradictions.check_append(&request)?;
-        // The contact is recorded on arrival, because the response waits for the log to be flushed, which says nothing
-        // about the leader.
+        // Record the contact on arrival. The response has to wait for the local log to be flushed, and that delay says
+        // nothing about the leader.
         if request.vote >= self.raft.metrics().borrow_watched().vote {
             self.contact.heard_now();
         }
         let response = self.raft.append_entries(request).await.map_err(refused)?;
-        // openraft accepts a heartbeat even while the disk hangs. Without this wait, the leader would keep a quorum
-        // that can't commit.
+        // Wait for the log before responding, because openraft accepts a heartbeat even while the disk hangs. Without
+        // this wait, the leader would keep a quorum that can't commit.
         if response.is_ok() {
             self.view.until_written().await;
         }
@@ -125,7 +127,8 @@ impl<R: AsyncRuntime> Server<R> {
                 "restarted less than an election timeout ago, gives no votes yet",
             ));
         }
-        // openraft refuses votes during a leader's lease, but knows nothing of one that node heartbeats have renewed.
+        // Refuse the vote during a lease that node heartbeats have renewed. openraft refuses votes during a leader's
+        // lease too, but doesn't know of these renewals.
         if let Some(vote) = self.view.vote()
             && self.peers.confirmations.holds_lease(vote.term)
             && !call.leadership_transfer
@@ -135,9 +138,9 @@ impl<R: AsyncRuntime> Server<R> {
             let last = self.view.bounds().1;
             return frame::encode(&VoteReply { vote, granted, last }).map_err(refused);
         }
-        // In a leadership transfer, the message doesn't name the leader that asked for the election. So the leader that
-        // this replica follows is filled in, which overrides its lease whoever it is. That is safe, because no read
-        // relies on a lease.
+        // In a leadership transfer, the message doesn't name the leader that asked for the election. So fill in the
+        // leader that this replica follows. This overrides that leader's lease even if another leader asked for the
+        // election, which is safe because no read relies on a lease.
         let followed = self.view.vote().map(frame::from_stored);
         let rpc = VoteRequest {
             vote: frame::from_stored(call.vote),

@@ -20,7 +20,7 @@ const END: u8 = 1;
 pub(crate) struct Offer {
     /// About how much disk space the snapshot takes.
     pub(crate) disk_bytes: u64,
-    /// Whether the receiver is a voter. An empty replica doesn't know that.
+    /// Whether the receiver is a voter. The sender has to say so, because an empty replica doesn't know the membership.
     pub(crate) is_voter: bool,
 }
 
@@ -30,7 +30,7 @@ pub(crate) type OfferReply = Result<Vec<u8>, Refusal>;
 /// What the receiver must know before the first chunk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SnapshotHeader {
-    /// The sender's vote: the receiver refuses an old leader before it takes a byte.
+    /// The sender's vote, so that the receiver can refuse a deposed leader before it accepts any data.
     pub(crate) vote: StoredVote,
     pub(crate) position: LogPosition,
     /// The membership, in the format of `membership.rs`.

@@ -1,5 +1,5 @@
-//! Sends a snapshot: offers it, leaves out what the receiver has staged, keeps to the node's rate, and gives up when
-//! neither end makes progress.
+//! Sends a snapshot: offers it, skips the data that the receiver has staged, respects the node's rate limit, and gives
+//! up when neither end makes progress.
 
 use std::io;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::offload::{run_blocking, run_in_lane};
 /// The text with which a version that doesn't know offers refuses one.
 const UNKNOWN_KIND: &str = "unknown kind";
 
-/// Why an attempt ended without the receiver's response. openraft makes another.
+/// Why an attempt ended without the receiver's response. openraft then retries.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SendError {
     #[error(transparent)]
@@ -44,10 +44,10 @@ pub(super) struct SnapshotSender<R: AsyncRuntime> {
     network: Arc<dyn Network>,
     target: Target,
     config: GroupConfig,
-    /// `None` in a group with small snapshots, which wait for nothing.
+    /// The node's snapshot transfers, or `None` if the group's snapshots are small, and so aren't throttled.
     transfers: Option<Arc<Transfers<R>>>,
-    /// How long an attempt that can be resumed may hold the log. The limit doubles each time that it is reached, so
-    /// that a transfer ends even if the part that can't be staged takes longer than the limit.
+    /// How long a resumable attempt may keep the log from being purged. The limit doubles each time that it is reached,
+    /// so that a transfer finishes even if its non-resumable part takes longer than the initial limit.
     max_hold: Duration,
     warned: Option<R::Instant>,
 }
@@ -84,7 +84,7 @@ impl<R: AsyncRuntime> SnapshotSender<R> {
                 tracing::info!(group, replica, reason = %error, "a snapshot is resumed");
                 self.max_hold = self.max_hold.saturating_mul(2);
             }
-            // A node that is down is reported elsewhere, and waiting for one's turn is normal.
+            // Don't warn of these errors: a node that is down is reported elsewhere, and a busy receiver is normal.
             Err(SendError::Network(NetworkError::Unreachable(_)) | SendError::Refused(Refusal::Busy)) => {}
             Err(error) => {
                 if self.warned.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
@@ -144,8 +144,8 @@ impl<R: AsyncRuntime> SnapshotSender<R> {
         Err(failed.map_or(error, SendError::Read))
     }
 
-    /// Asks the receiver whether it takes the snapshot, and passes to the reader what it has staged. Returns the reader, and
-    /// whether a later attempt can resume this one.
+    /// Asks the receiver whether it accepts the snapshot, and tells the reader which data the receiver has already
+    /// staged. Returns the reader, and whether a later attempt can resume this one.
     async fn offer(
         &self,
         reader: Box<dyn SnapshotReader>,
@@ -173,11 +173,11 @@ impl<R: AsyncRuntime> SnapshotSender<R> {
             .unwrap_or(Err(NetworkError::Timeout(timeout)))
     }
 
-    /// Waits until neither end has made progress for too long, and returns how long that was.
+    /// Waits until neither end has made progress for too long, and returns the time without progress.
     ///
-    /// A receiver that takes no frames may be waiting for its own rate limit, comparing staged rows, or installing. It
-    /// gives up by itself when no frames come, so as long as it says that it is receiving, it counts as making
-    /// progress.
+    /// A receiver that takes no frames may be waiting for its own rate limit, comparing staged rows, or installing. So
+    /// it counts as making progress for as long as it reports that it is receiving. That can't go on forever, because
+    /// the receiver gives up by itself when no frames come.
     async fn stalled(&self, progress: &Progress) -> Duration {
         let idle = self.idle_timeout();
         let mut quiet = Duration::ZERO;
@@ -213,8 +213,8 @@ struct Progress {
     failed: Mutex<Option<io::Error>>,
 }
 
-/// The frames of a snapshot, read as the transport asks for them. An error while reading ends them without an end frame,
-/// which the receiver refuses.
+/// The frames of a snapshot, which are read as the transport asks for them. After a read error, the stream ends without
+/// an end frame, so the receiver refuses the snapshot.
 struct Frames<R: AsyncRuntime> {
     /// `None` after the last frame.
     reader: Option<Box<dyn SnapshotReader>>,

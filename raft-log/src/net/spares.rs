@@ -1,7 +1,8 @@
 //! Followers that a majority doesn't need: *spares*.
 //!
-//! A message and its sync cost the same for one entry as for ten. So only as many followers as a majority needs get each
-//! entry at once, and the others get several together. Messages may be late anyway, so no guarantee depends on this.
+//! A message and its sync cost the same for one entry as for ten. So each entry is sent at once only to as many
+//! followers as a majority needs, and the other followers get several entries together. No guarantee depends on this,
+//! because Raft has to tolerate late messages anyway.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,11 +14,11 @@ use tokio::sync::watch;
 use crate::beats::Beats;
 use crate::position::ReplicaId;
 
-/// The spares of a group that is led here.
+/// The spares of a group that this node leads.
 pub(crate) struct Spares<R: AsyncRuntime> {
     replicas: Mutex<Vec<ReplicaId>>,
     lag: Duration,
-    /// The clock on which the pauses of all groups of a node end together.
+    /// The node's shared clock, which makes the pauses of all its groups end together.
     beats: Beats<R::Instant>,
     hurry: watch::Sender<()>,
 }
@@ -33,10 +34,11 @@ impl<R: AsyncRuntime> Spares<R> {
         }
     }
 
-    /// Chooses the spares: by `rank`, the followers beyond those that a majority needs.
+    /// Chooses the spares. The followers are ordered by `rank`; the first ones make up the majority, and the rest are
+    /// spares.
     ///
-    /// A follower is not a spare if it has more entries than one of the needed followers, because the needed one is
-    /// then slow or dead. Learners are always spares. A joint configuration has no spares at all.
+    /// A follower is not a spare if it has more entries than a follower of the majority, because the latter must then
+    /// be slow or dead. Learners are always spares. A joint configuration has no spares at all.
     pub(crate) fn choose(
         &self,
         voters: &[Vec<ReplicaId>],
@@ -75,7 +77,7 @@ impl<R: AsyncRuntime> Spares<R> {
         self.hurry.subscribe()
     }
 
-    /// Waits for a commit. If it takes long, the spares get their entries.
+    /// Waits for a commit. If the commit takes long, the entries that are held back for spares are sent at once.
     pub(crate) async fn hurry_if_slow<T>(&self, commit: impl Future<Output = T> + Send) -> T {
         let mut commit = std::pin::pin!(commit);
         if !self.lag.is_zero() {

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::bucket::TokenBucket;
 use crate::position::{GroupId, LogKey};
 
-/// The maximum number of large snapshots that a node receives at once. One more is admitted for a voter, so that a
-/// group's majority doesn't wait for moves. Together these snapshots use less than a connection's flow-control window,
-/// so they never block a small snapshot.
+/// The maximum number of large snapshots that a node receives at once. One more is admitted if its receiver is a voter,
+/// so that restoring a group's majority doesn't have to wait for moves. Together these snapshots use less than a
+/// connection's flow-control window, so they never block a small snapshot.
 const MAX_INSTALLS: usize = 2;
 /// A refusal that repeats is logged this often.
 pub(super) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -198,7 +198,7 @@ impl<R: AsyncRuntime> Admitted<'_, R> {
         if transfers.free_bytes(self.log) == Some(0) {
             return Err(transfers.no_space(self.log, needed_bytes + bytes, 0));
         }
-        // A sender without offers isn't throttled, because its version would mistake the pauses for a broken transfer,
+        // Throttle only senders that made an offer. An older version would mistake the pauses for a broken transfer,
         // and begin again.
         if self.was_offered && bytes > 0 {
             transfers.bucket.take(bytes).await;
@@ -235,7 +235,7 @@ mod tests {
             assert_eq!([offer(1, true), offer(3, false)], [Err(Refusal::Busy); 2]);
             assert_eq!([offer(3, true), offer(4, true)], [Ok(()), Err(Refusal::Busy)]);
             assert_eq!(transfers.admit(log(4)).err(), Some(Refusal::Busy));
-            // Offers lapse, and a snapshot that is arriving doesn't.
+            // The reservation of an offer expires, but that of a snapshot which is already arriving doesn't.
             SimRuntime::sleep(BEGIN_TIMEOUT).await;
             assert_eq!([offer(4, false), offer(5, false)], [Ok(()), Err(Refusal::Busy)]);
             drop(arriving);

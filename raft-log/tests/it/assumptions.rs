@@ -25,7 +25,8 @@ async fn with_late_heartbeats() -> (Cluster<Rt>, Node) {
     (cluster, leader)
 }
 
-/// `heartbeats.rs` hands a call over to a task shortly before the `hard_ttl`. openraft must keep polling it until then.
+/// `heartbeats.rs` hands a call over to a task shortly before openraft's `hard_ttl` expires. This relies on openraft
+/// polling the call until then.
 #[test]
 fn openraft_waits_for_a_heartbeat_as_long_as_it_says() {
     SimRuntime::with_seed(1).block_on(async {

@@ -15,7 +15,7 @@ type Moment = <Rt as AsyncRuntime>::Instant;
 const VOTERS: [u64; 3] = [101, 102, 103];
 const DELAY: Duration = Duration::from_secs(3);
 
-/// Starts the two voters that leave the first election to node 1.
+/// Starts the two voters that wait for node 1 to start the first election.
 async fn start_followers(cluster: &mut Cluster<Rt>) {
     cluster.bootstrap(2, &VOTERS, DELAY).await;
     cluster.bootstrap(3, &VOTERS, DELAY).await;
@@ -33,7 +33,8 @@ fn a_new_group_outlives_its_first_candidate() {
         cluster.bootstrap(1, &VOTERS, Duration::ZERO).await;
         cluster.leader_among(&[1]).await;
         cluster.power_cut(1, 0).await;
-        // The stalled entries would still arrive otherwise, and tell the others who the voters are.
+        // Isolate node 1. Otherwise its stalled entries would still arrive, and tell the other nodes who the voters
+        // are.
         cluster.hub.isolate(1);
         cluster.hub.stall_bulk(false);
         cluster.hub.lose(&[]);

@@ -61,7 +61,7 @@ async fn acknowledged_commands_survive_a_power_cut_of_all_nodes() {
                 tokio::spawn(async move { group.propose(command.clone()).await.map(|_| command) })
             })
             .collect();
-        // Cut while some of them are under way.
+        // Cut the power while some proposals are still in flight.
         let mut tasks = tasks.into_iter();
         for task in tasks.by_ref().take(10) {
             acknowledged.extend(task.await.unwrap());
@@ -144,8 +144,8 @@ async fn a_leader_reads_with_a_majority_that_follows_it() {
     let follows = |node| cluster.group(node).last_vote().unwrap();
     let group = cluster.group(leader);
     assert_eq!(group.read_index_with(&[follows(rest[0])]), Some(index));
-    // The leader's own vote, even counted twice, and that of a non-member are no majority. A follower gives no read
-    // index.
+    // The leader's own vote and a non-member's vote are not a majority, even if the leader's vote is passed in again. A
+    // follower gives no read index.
     let stranger = LastVote {
         replica: 999,
         ..follows(rest[0])
@@ -172,7 +172,7 @@ async fn a_leader_that_was_replaced_finds_nobody_to_read_with() {
         .iter()
         .map(|node| cluster.group(*node).last_vote().unwrap())
         .collect();
-    // The old leader can't know that it no longer leads, so the votes of the others decide.
+    // The old leader's own vote still names itself, so only the other voters' votes can show that it no longer leads.
     assert_eq!(
         group.last_vote().map(|own| own.leader),
         Some(cluster.replica(old))
@@ -309,7 +309,7 @@ async fn a_node_is_replaced_under_new_replica_ids() {
     let mut expected = voters.to_vec();
     expected.sort_unstable();
     assert_eq!((status.voters, status.learners), (vec![expected], vec![]));
-    // The new node counts: it makes a quorum with either of the others.
+    // The new node counts as a voter: it forms a quorum with either of the other two.
     cluster.hub.isolate(kept);
     let pair = [leader, 4];
     cluster.leader_among(&pair).await;

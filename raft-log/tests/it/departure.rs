@@ -13,7 +13,7 @@ use crate::{Rt, THREAD};
 /// Node 4 and its replica, which joins and leaves.
 const FOURTH: (Node, u64) = (4, 204);
 
-/// Three nodes whose leader may change the members: it has committed an entry.
+/// Returns a cluster of three nodes whose leader has committed an entry, and so can change the members.
 async fn formed() -> (Cluster<Rt>, Node) {
     let (cluster, _) = Cluster::<Rt>::formed(3, THREAD).await;
     cluster.commit("one").await;

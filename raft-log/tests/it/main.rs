@@ -1,4 +1,5 @@
-//! Groups of three replicas in one process. All in one program, because compiling a group takes two minutes.
+//! Tests groups of three replicas in one process. All tests are in one binary, because compiling the code of a group
+//! takes two minutes.
 
 #![allow(clippy::unwrap_used)] // clippy knows test functions only, not what they call
 

@@ -89,8 +89,8 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
         );
         assert_eq!(other_messages(&cluster), before.1);
 
-        // A node keeps sending node heartbeats after one of its leaders has stopped. They must not keep that leader in
-        // office.
+        // A node keeps sending node heartbeats after one of its leading replicas has stopped. These heartbeats must not
+        // prevent the election of a successor.
         let (node, stopped) = replicas.remove(0);
         let terms = |replicas: &[(Node, Group<Rt>)]| {
             let terms = replicas.iter().map(|(_, replica)| replica.status().term);
@@ -117,8 +117,8 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
     });
 }
 
-/// The node heartbeats of the other group give the single-voter group a lease too. A write must not wait a whole
-/// interval for answers to the renewal of that lease, which nobody sends.
+/// The node heartbeats of another group also give a single-voter group a lease. A write to the single-voter group must
+/// not try to renew that lease, because it would wait a whole interval for responses that nobody sends.
 #[test]
 fn a_write_to_the_only_voter_waits_for_no_heartbeat_on_a_node_with_peers() {
     SimRuntime::with_seed(1).block_on(async {

@@ -12,7 +12,8 @@ use crate::support::network::LAST_VOTE;
 use crate::{Rt, THREAD};
 
 /// A leader has been replaced, and a read begins on it. Then the responses to its earlier entries arrive, one of them
-/// after it has sent another message. These responses don't prove that it was still the leader when the read began.
+/// after the old leader has sent another message. These responses must not count as proof that it was still the leader
+/// when the read began.
 #[tokio::test(flavor = "multi_thread")]
 async fn late_answers_to_entries_confirm_no_read() {
     let mut cluster = Cluster::<Rt>::new(3, THREAD);
@@ -67,7 +68,8 @@ async fn late_answers_to_entries_confirm_no_read() {
     hub.release_responses((new, old));
     let notified = appends.wait_for(|appends| appends.get(&link).copied() > sent);
     drop(tokio::time::timeout(LIMIT, notified).await.unwrap().unwrap());
-    // The other follower's response is to the entry, and not to that notification.
+    // Release the other follower's response. It answers the entry, and must not be mistaken for a response to the
+    // notification.
     hub.release_responses((follower, old));
     let replica = cluster.replica(follower);
     let heard = |status: &GroupStatus| status.matched.get(&replica) == Some(&Some(late));
@@ -97,7 +99,8 @@ async fn a_leader_that_applies_late_sends_no_reader_back() {
     });
     let follower = cluster.group(cluster.others(leader)[0]);
     follower.wait_applied(before + 1, LIMIT).await.unwrap();
-    // A reader at the follower has seen the entry.
+    // The follower has applied the entry, so a reader there may have seen it. The leader's read index must include the
+    // entry, although the leader hasn't applied it.
     assert_eq!(group.applied().map(|at| at.index), Some(before));
     let follows = follower.last_vote().unwrap();
     assert_eq!(group.read_index_with(&[follows]), Some(before + 1));
@@ -137,7 +140,7 @@ async fn while_voters_change_both_majorities_have_to_follow() {
     assert_eq!(group.read_index_with(&[a, b]), None);
     assert_eq!(group.read_index_with(&[follows(204), follows(205)]), None);
     assert_eq!(group.read_index_with(&[a, follows(205)]), Some(index));
-    // Without supplied votes, the leader waits for one of the new voters.
+    // If the caller supplies no votes, the leader polls the voters, and waits until one of the new voters responds.
     let read = tokio::spawn({
         let group = group.clone();
         async move { group.read_index(LIMIT).await }
@@ -155,7 +158,7 @@ async fn voters_that_do_not_know_the_question_confirm_a_leader_too() {
     let index = cluster.commit("one").await;
     cluster.hub.refuse(&[LAST_VOTE]);
     assert_eq!(cluster.group(leader).read_index(LIMIT).await, Ok(index));
-    // One follower may have confirmed the leader before the other was asked.
+    // Expect only one such request, because one follower may have confirmed the leader before the other was asked.
     assert!(!cluster.hub.recorded(LAST_VOTE).is_empty());
     cluster.shutdown().await;
 }
@@ -186,8 +189,8 @@ async fn a_read_keeps_its_time_when_it_shares_a_round_with_one_that_has_less() {
     let group = cluster.group(leader);
     cluster.hub.lose(&[LAST_VOTE]);
     let read = |millis| group.read_index(Duration::from_millis(millis));
-    // While the first read runs its round of confirmation, the next round stays open. The second read runs that next
-    // round, and the other reads join it.
+    // The first read runs one round of confirmation. The second read creates the next round, and the other reads join
+    // that round.
     let heal = async {
         assert!(read(500).await.is_err());
         cluster.hub.lose(&[]);

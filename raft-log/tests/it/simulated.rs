@@ -193,7 +193,7 @@ fn a_power_cut_amid_slow_elections_takes_no_vote_back() {
             let (mut cluster, dead) = leaderless_with_slow_disks(2).await;
             Rt::sleep(Duration::from_millis(500 + 15 * seed)).await; // virtual: the moment of the cut
             let mut cut = cluster.others(dead);
-            // One node may keep running, and may lead already.
+            // For some seeds, one node keeps running, and may already be the leader.
             cut.retain(|node| *node != seed % 4);
             for node in cut {
                 let given = cluster.group(node).last_vote().unwrap();

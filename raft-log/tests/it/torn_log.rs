@@ -182,8 +182,8 @@ fn a_last_record_that_lacks_nothing_was_changed_by_no_power_cut() {
     }
 }
 
-/// Creates a database with two write-ahead logs. The older log is still needed, because only the other column family
-/// was flushed.
+/// Creates a database with two write-ahead logs. RocksDB still needs the older log, because the column family of
+/// entries wasn't flushed. `in_newer` says whether an entry is also written to the newer log.
 fn with_two_logs(in_newer: bool) -> (TempDir, PathBuf, PathBuf) {
     let directory = tempfile::tempdir().unwrap();
     let (database, device) = open_both(directory.path()).unwrap();

@@ -21,7 +21,8 @@ const FIRST_ROWS: usize = 128;
 /// until the visitor returns false.
 pub type Stages<'a> = dyn FnMut(&LineBatch, &mut dyn FnMut(usize, Entry) -> bool) + 'a;
 
-/// A cursor stores individual hashes for this many of the last lines at its `LinePosition`.
+/// The number of lines at its `LinePosition` for which a cursor stores individual hashes. These are the lines that were
+/// returned last.
 const KNOWN_LINES: usize = 16;
 
 /// The position of a line among the lines of a tenant. Lines with the same stream and time are in the same group.
@@ -33,7 +34,8 @@ pub struct LinePosition {
     pub stream: u64,
     /// The index of the log entry that wrote the line.
     pub index: u64,
-    /// A hash of the stored line. It is not part of the order: lines that differ only in it are at the same `LinePosition`.
+    /// A hash of the stored line. It is not part of the order, so lines that differ only in their hash are at the same
+    /// `LinePosition`.
     hash: u32,
 }
 
@@ -51,8 +53,8 @@ pub struct Cursor {
     returned: Returned,
 }
 
-/// The lines at one `LinePosition` that earlier pages have returned. A count alone wouldn't do, because some of them may be
-/// deleted before the next page.
+/// The lines at one `LinePosition` that earlier pages have returned. A count alone wouldn't be enough, because some of
+/// these lines may be deleted before the next page is read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Returned {
     /// The hashes of the last lines, the latest first.
@@ -116,7 +118,7 @@ pub struct PageRequest {
 pub struct Page {
     /// The lines, in the order of the request.
     pub lines: Vec<(LinePosition, Entry)>,
-    /// Whether more lines may follow. If so, the page is not empty.
+    /// Whether more lines may follow. If this is true, the page has at least one line.
     pub is_cut: bool,
     /// Whether a deletion has made it impossible to tell where the previous page ended. If so, this page is wrong.
     pub has_lost_cursor: bool,
@@ -153,8 +155,8 @@ impl PageRequest {
 /// Merges the pages of all groups into one page.
 pub fn merge_pages(request: &PageRequest, pages: Vec<Page>) -> Page {
     let cut = pages.iter().filter(|page| page.is_cut);
-    // Stop at the earliest end of a truncated page, because that group may have more lines that sort before those of
-    // other groups.
+    // Stop where the earliest truncated page ends, because that page's group may have more lines that sort before the
+    // remaining lines of other groups.
     let last = cut
         .filter_map(|page| Some(request.rank(page.lines.last()?.0.key())))
         .min();
@@ -245,15 +247,15 @@ impl First<'_> {
                 }
             }
         }
-        // Runs are sorted already, and this sort merges them.
+        // The ranks consist of sorted runs, which the stable sort merges quickly.
         ranks.sort();
         Ok(ranks)
     }
 
     fn finish(self) -> Page {
         let flip = self.request.flip();
-        // Only one group has lines at the cursor's `LinePosition`. The others skip nothing, which doesn't mean that the cursor
-        // is lost.
+        // Only one group has lines at the cursor's `LinePosition`. The other groups find no lines to skip, and must not
+        // report the cursor as lost because of that.
         let before = self.request.after.map(|after| after.returned.earlier);
         let line = |(rank, (hash, entry)): (Rank, (u32, Entry))| {
             let [time_ns, stream, index, ..] = rank.map(|number| number ^ flip);

@@ -14,16 +14,16 @@ use crate::batches::{Batches, StreamCache};
 use crate::page::{Cursor, Page, PageRequest, Stages, read_page};
 use crate::signal::stored_filter;
 
-/// A client that follows the lines and is behind advances by about this many lines of all tenants at a time.
+/// When a tailing client is behind, each read advances by about this many lines, counted over all tenants.
 const FOLLOWED_LINES: usize = 100_000;
 
-/// How far a client that follows the lines has read the log of a group.
+/// How far a tailing client has read the log of a group.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tail {
     /// The client has the lines of all entries up to and including this index.
     index: u64,
-    /// A range of entries that is partly read: the client has the lines of the entries after `index` through the given
-    /// index, up to the cursor.
+    /// Set if a range of entries has been read only in part. The range extends from after `index` through the index in
+    /// this field, and the client has its lines up to the cursor.
     begun: Option<(u64, Cursor)>,
 }
 
@@ -36,8 +36,8 @@ impl Lines {
         Lines(reader)
     }
 
-    /// Returns a function that says whether the read has to stop. If it does so after the stages have run, the read
-    /// fails, so the stages may then skip their work.
+    /// Returns a function that says whether the read has to stop. The stages may skip their work once the function
+    /// returns true, because the read checks it again after the stages, and then fails.
     pub fn stop(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         self.0.stop()
     }
@@ -70,7 +70,8 @@ impl Lines {
             || scanner.arrivals(tail.index, FOLLOWED_LINES),
             |(index, _)| index,
         );
-        // This replica may be behind the one that was read last.
+        // Return no lines if there are no new entries, or if this replica is behind the replica that served the
+        // previous read.
         if through <= tail.index || through > scanner.applied_index() {
             return Ok(Page::default());
         }
@@ -114,8 +115,8 @@ impl Lines {
         })
     }
 
-    /// Returns the results that `add` finds in the streams of matching lines, and whether the limit or the timeout
-    /// ended the list early.
+    /// Lists the values that `add` collects from the streams of matching lines. Also returns whether the limit or the
+    /// timeout ended the list early.
     pub fn list<T>(
         &self,
         filter: &LineFilter,

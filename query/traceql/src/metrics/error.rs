@@ -11,7 +11,7 @@ pub enum MetricsError {
     /// The text of the query is wrong.
     #[error(transparent)]
     Query(#[from] QueryError),
-    /// The step is too short for the time range. The field holds the shortest step that is allowed.
+    /// The step is too short for the time range. The field suggests a step that is long enough.
     #[error("the time range exceeds the limit of {MAX_STEPS} steps; use a step of at least {0:?}")]
     Steps(Duration),
     /// The series take too much memory while they are computed.

@@ -26,13 +26,13 @@ pub(in crate::log) struct Marks {
     pub purged: Option<LogPosition>,
     /// The index from which the journal supersedes the database's entries.
     pub from: Option<u64>,
-    /// The number of erasures that have not reached the database. While there is one, the database's rows of this log
-    /// are ignored.
+    /// The number of erasures of this log that haven't reached the database. While it isn't zero, the database's rows
+    /// of this log are ignored.
     pub erasures: u32,
 }
 
 impl Marks {
-    /// The index below which the database's entries count.
+    /// Returns the index below which the database's entries are still valid.
     pub(in crate::log) fn stored_below(&self) -> u64 {
         match self.erasures {
             0 => self.from.unwrap_or(u64::MAX),
@@ -40,7 +40,7 @@ impl Marks {
         }
     }
 
-    /// Whether the log was erased, and nothing came after it.
+    /// Whether the log was erased, and nothing has been written to it since.
     pub(in crate::log) fn is_erased(&self) -> bool {
         self.erasures > 0 && Marks { erasures: 0, ..*self } == Marks::default()
     }
@@ -69,7 +69,7 @@ impl Changes {
         self.marks.from.unwrap_or(0) + self.locations.len() as u64
     }
 
-    /// Applies a step. If the step has an entry, that begins at byte `at` of `segment`.
+    /// Applies a step. If the step has an entry, the entry begins at byte `at` of `segment`.
     pub(super) fn take(&mut self, log: LogKey, step: Step, segment: u32, at: u32) -> io::Result<()> {
         match step {
             Step::Entry { index, bytes } => {
@@ -115,13 +115,13 @@ impl Changes {
         self.marks.from = Some(from);
     }
 
-    /// How many entries are in segments up to this one.
+    /// Returns the number of entries in `segment` and in all older segments.
     pub(super) fn count_up_to(&self, segment: u32) -> usize {
         self.locations
             .partition_point(|location| location.segment <= segment)
     }
 
-    /// Forgets entries that are purged, or in the database now.
+    /// Forgets the oldest `count` entries, after they were purged or moved to the database.
     pub(super) fn drop_oldest(&mut self, count: usize) {
         self.locations.drain(..count);
         self.marks.from = self.marks.from.map(|from| from + count as u64);

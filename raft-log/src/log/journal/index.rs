@@ -111,9 +111,9 @@ impl Index {
 
     /// Returns the oldest segments that are worth removing.
     ///
-    /// Removing a segment rewrites its live entries. So it qualifies only if nearly all its entries are purged, or if
-    /// it keeps a lot of purged data on disk. A segment that was closed early counts as `segment_bytes` large, so that
-    /// small segments don't pile up.
+    /// Removing a segment means rewriting its live entries. So a segment qualifies only if nearly all its entries are
+    /// purged, or if most of the journal from this segment on is purged data. A segment that was closed early counts as
+    /// having the size `segment_bytes`, so that small segments don't pile up.
     pub(super) fn spent_segments(&self, segment_bytes: u64) -> Vec<u32> {
         let mut live: BTreeMap<u32, u64> = BTreeMap::new();
         for changes in self.logs.values() {

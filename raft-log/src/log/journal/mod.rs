@@ -1,8 +1,8 @@
-//! The production device: files of its own, the *journal*, in front of the database.
+//! The production device. It writes to its own files, the *journal*, which sit in front of the database.
 //!
-//! Most entries are purged some minutes after they were written, and nobody reads them until then. In RocksDB each is
-//! copied to a memtable and written twice. The journal appends each batch to a *segment* and only remembers where the
-//! entries are. Before an old segment is removed, the little that is left in it moves to the database.
+//! Most entries are purged a few minutes after they were written, without ever being read. In RocksDB, each entry would
+//! be copied to a memtable and written twice. The journal instead appends each batch to a *segment*, and keeps only the
+//! entries' locations in memory. Before an old segment is removed, its few remaining entries move to the database.
 //!
 //! So a log consists of its state in the database, with all *steps* (appends, votes, truncations and so on) in the
 //! segments applied on top. The database may already reflect some later steps, but replaying those again gives the same
@@ -47,7 +47,7 @@ pub struct JournalDevice {
     has_begun: AtomicBool,
     /// Segments with numbers up to this one are closed even if they aren't full (see `close_segment`).
     close_up_to: AtomicU32,
-    // Locks are taken in this order.
+    // The following locks must be taken in the order in which they are declared.
     /// Held for reading by readers, so that no segment is removed while they read.
     removal: RwLock<()>,
     end: Mutex<End>,
@@ -62,8 +62,8 @@ struct End {
     is_synced: bool,
     /// The riders that wait for the next sync. They must not become durable before what was written ahead of them.
     riders: Vec<DeviceOp>,
-    /// Whether entries were purged since the last sync. Purged entries can't be applied again, so their effects then
-    /// exist only in the database, and the sync marker has to cover them.
+    /// Whether entries were purged since the last sync. Purged entries can't be applied again, so their effects exist
+    /// only in the database. The next sync marker must therefore cover the database's writes too.
     has_purged: bool,
     sync_marker: SyncMarker,
     encoder: Encoder,
@@ -87,7 +87,7 @@ impl JournalDevice {
             reserve(file, segment_bytes);
         }
         let database = RocksDevice::new(db)?;
-        // An older version closes segments without recording their lengths.
+        // An older version closes segments without recording their lengths, so record any missing lengths now.
         let mut has_unrecorded = false;
         sync_marker.forget_before(index.sizes.keys().next().copied().unwrap_or(0));
         for number in index.sizes.keys().copied() {
@@ -144,8 +144,8 @@ impl JournalDevice {
             return Ok(false);
         }
         let mut closed = Vec::from_iter(self.index.lock().sizes.range(..last).map(|(number, _)| *number));
-        // `last` is included even if it is removed already, because its entries may have moved to the database before
-        // they were purged.
+        // Include `last` even if that segment has already been removed. Its entries may have moved to the database and
+        // been purged afterwards, in which case they must still be deleted there.
         closed.push(last);
         for segment in closed {
             if !self.remove_up_to(segment, &claim)? {
@@ -240,7 +240,7 @@ impl JournalDevice {
             let Some(first) = index.sizes.keys().next() else {
                 return Ok(true);
             };
-            // Another caller may have removed further segments.
+            // Another caller may already have removed later segments, so advance `segment` to the last removed one.
             segment = segment.max(first.saturating_sub(1));
             for (log, changes) in &index.logs {
                 let left = changes.locations.range(..changes.count_up_to(segment));
@@ -276,7 +276,7 @@ impl JournalDevice {
             }
             index.logs.retain(|_, changes| changes.marks != Marks::default());
         }
-        // Removing a file can take long, and no reader finds these any more.
+        // Release the lock before removing the files, which can take long. No reader can find these segments any more.
         drop(alone);
         self.end.lock().sync_marker.forget_before(segment + 1);
         self.segments.remove_before(segment + 1).map(|()| true)
@@ -377,14 +377,14 @@ impl LogDevice for JournalDevice {
 
     fn reclaim(&self) -> io::Result<()> {
         let spent = self.index.lock().spent_segments(self.segment_bytes);
-        // Segments are removed one by one, because the entries that move are in memory meanwhile. This is how a full
-        // disk gets space back, so it waits for no claim.
+        // Remove the segments one by one, because the entries that move to the database are held in memory. No disk
+        // space is claimed for them, because this removal is how a full disk gets space back.
         spent
             .into_iter()
             .try_for_each(|segment| self.remove_up_to(segment, Some).map(drop))?;
         {
-            // The store's merges write rows straight to the database, and rely on them being durable. A new marker row
-            // lets the next start detect the loss of those rows too.
+            // The series store's merges write rows straight to the database, and rely on them being durable. Write a
+            // new marker row, so that the next start also detects the loss of those rows.
             let end = &mut *self.end.lock();
             if end.file.is_some() && end.sync_marker.is_behind() {
                 end.sync_marker.write_row(&self.database, Vec::new())?;

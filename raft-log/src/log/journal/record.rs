@@ -11,8 +11,8 @@ use crate::log::rocks::damaged;
 use crate::position::{LogKey, LogPosition};
 
 const VERSION: u8 = 1;
-/// Entries of at least this size are compressed. Labels compress to a fifth and samples hardly at all, and most entries
-/// of this size contain labels.
+/// Entries of at least this size are compressed. Smaller ones mostly hold samples, which hardly compress. Most entries
+/// of this size contain labels, which compress to a fifth.
 const PACK_FROM_BYTES: usize = 4 << 10;
 
 /// A change of one log. Variants are stored by position, so their order must not change.
@@ -55,7 +55,7 @@ impl Encoder {
         }
     }
 
-    /// Encodes all operations except riders as one record. `None` if there are no others.
+    /// Encodes all operations except riders as one record. Returns `None` if there are only riders.
     pub(super) fn encode(&mut self, ops: &[DeviceOp]) -> io::Result<Option<&[u8]>> {
         self.record.clear();
         self.record.push(VERSION);
@@ -114,7 +114,8 @@ fn put(out: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
     postcard::to_extend(value, out).map_err(io::Error::other)
 }
 
-/// Visits each step of a record with the offset after it, where the step's entry begins if it has one.
+/// Visits each step of a record, together with the offset just after the step. If the step has an entry, the entry
+/// begins at that offset.
 pub(super) fn for_each_step(
     record: &[u8],
     mut each: impl FnMut(LogKey, Step, usize) -> io::Result<()>,

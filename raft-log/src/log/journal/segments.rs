@@ -1,4 +1,4 @@
-//! The files of the journal, and the two rows of the database that say which of them count.
+//! The files of the journal, and the two rows of the database that say which of these files are live.
 
 use std::fs::{self, File};
 use std::io;
@@ -54,8 +54,9 @@ impl Segments {
         Ok(file)
     }
 
-    /// Opens a segment for appending and returns its length. The last record, from `unsure_from` on, is written and
-    /// synced again. After a kill it may not be synced, and after a failed sync the kernel wrongly considers it synced.
+    /// Opens a segment for appending, and returns the file and its length. The last record, from `unsure_from` on, is
+    /// rewritten and synced. It may be unsynced after a kill. A sync alone wouldn't be enough, because after a failed
+    /// sync the kernel wrongly considers the pages synced.
     pub(super) fn resume(&self, number: u32, unsure_from: u64) -> io::Result<(File, u64)> {
         let file = File::options().read(true).write(true).open(self.path(number))?;
         let length = file.metadata()?.len();
@@ -66,14 +67,14 @@ impl Segments {
         Ok((file, length))
     }
 
-    /// Removes the segments before `first`, and the files with the torn tails that were cut off them.
+    /// Removes the segments before `first`, together with the files that hold their cut-off torn tails.
     pub(super) fn remove_before(&self, first: u32) -> io::Result<()> {
         let number = |path: &Path| path.file_prefix()?.to_str()?.parse::<u32>().ok();
         for file in fs::read_dir(&self.0)? {
             let path = file?.path();
             if number(&path).is_some_and(|number| number < first) {
                 match fs::remove_file(path) {
-                    // Two removals may overlap.
+                    // A concurrent removal may already have deleted the file.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     removed => removed?,
                 }
@@ -126,8 +127,8 @@ pub(super) fn reserve(file: &File, bytes: u64) {
     );
 }
 
-/// Preallocates at most a quarter of `free_bytes`, to leave most of the free space to flushes. A deletion begins a new
-/// segment even when the disk is nearly full.
+/// Preallocates at most a quarter of `free_bytes`, to leave most of the free space to flushes. This matters because a
+/// deletion begins a new segment even when the disk is nearly full.
 pub(super) fn reserve_of(free_bytes: u64, file: &File, bytes: u64) {
     let bytes = bytes.min(free_bytes / 4);
     // Not every file system supports this. If the disk is full already, the write itself fails.
@@ -140,12 +141,12 @@ pub(super) fn release(file: &File) {
     let _ = file.metadata().and_then(|metadata| file.set_len(metadata.len()));
 }
 
-/// Drops a segment from the page cache each time it grows past another MiB. `added` is the byte range that is about to
-/// be written. Entries are seldom read again, and pages that were just freed are the cheapest to fill.
+/// Drops a segment from the page cache each time it grows by another MiB. `added` is the byte range that is about to be
+/// written. Entries are seldom read again, and the kernel can reuse recently freed pages most cheaply.
 pub(super) fn uncache(file: &File, added: Range<u64>) {
     const PIECE_BYTES: u64 = 1 << 20;
     if added.start / PIECE_BYTES < added.end / PIECE_BYTES {
-        // The last page stays cached, because the write would have to read it again.
+        // Keep the last page cached, because otherwise the next write would have to read it again.
         let length = NonZeroU64::new(added.start.saturating_sub(1));
         let _ = rustix::fs::fadvise(file, 0, length, rustix::fs::Advice::DontNeed);
     }

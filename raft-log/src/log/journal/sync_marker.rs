@@ -1,10 +1,10 @@
-//! The journal and the database each record how far the other is synced, so a start detects if either has lost its end
-//! (RFT-14).
+//! Lets a start detect that the journal or the database has lost its newest data (RFT-14). To that end, each of the two
+//! records how far the other is synced.
 //!
 //! The database has one row with the synced lengths of all segments. Each new row has the next serial number in its
-//! key, and deletes the one before. The file `SYNCED` has that number, and the length of the newest segment. If
-//! RocksDB's write-ahead log loses its end, the number in the database is too low. If it loses an older file, a deleted
-//! row reappears.
+//! key, and deletes the previous row. The file `SYNCED` has that serial number, and the length of the newest segment.
+//! If RocksDB's write-ahead log loses its end, the number in the database is too low. If the write-ahead log loses an
+//! older file, a deleted row reappears.
 
 use std::fs::File;
 use std::io;
@@ -26,7 +26,8 @@ pub(super) struct SyncMarker {
     db: Arc<Db>,
     synced: Synced,
     file: Option<File>,
-    /// RocksDB's sequence number after the row was written. It stays the latest one until something else is written.
+    /// RocksDB's sequence number after the row was written. If RocksDB's latest sequence number differs, something else
+    /// has been written since.
     sequence: u64,
 }
 
@@ -101,8 +102,8 @@ fn key(serial: u64) -> Vec<u8> {
     [PREFIX, &serial.to_be_bytes()].concat()
 }
 
-/// Checks that neither the journal nor the database has lost what was synced, once the `torn` tails are cut off.
-/// Errors of the kind `InvalidData` mean damage. Changes nothing.
+/// Checks that neither the journal nor the database would lack synced data after the `torn` tails are cut off. Errors
+/// of the kind `InvalidData` mean damage. Changes nothing.
 pub fn check_synced(db: &Db, torn: &[TornTail]) -> io::Result<()> {
     check(db, torn).map(drop)
 }

@@ -452,8 +452,8 @@ fn segments_of_a_version_that_records_no_lengths_are_taken_over() {
     let ahead = scratch();
     let device = filled_with(dir.path(), 3);
     let written = filled(ahead.path());
-    // Simulate that version: it writes up to segment 5 and removes the first, and leaves the row and the file as they
-    // are.
+    // Simulate a version without the sync marker: it writes up to segment 5 and removes the first segment, but updates
+    // neither the marker's row nor its file.
     for number in 2..=5 {
         fs::copy(written.segments.path(number), device.segments.path(number)).unwrap();
     }
@@ -498,7 +498,7 @@ fn an_older_write_ahead_log_is_missed_too() {
     drop(filled_with(dir.path(), 1));
     let (device, db) = open(dir.path(), 2_000).unwrap();
     device.write(&[rider()], true).unwrap();
-    // A flush of another family begins a new log.
+    // Flushing another column family makes RocksDB begin a new write-ahead log.
     device
         .database
         .write(&[DeviceOp::Vote(LOG, vote(1))], true)

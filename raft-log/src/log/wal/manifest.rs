@@ -6,8 +6,8 @@ use std::path::Path;
 
 use super::format::{Blocks, Fragment, HEADER};
 
-/// The tags of the fields that an edit of the manifest may begin with (`db/version_edit.h` in RocksDB).
-/// `OLDEST_LOG_TO_KEEP` comes before every field that isn't listed here.
+/// The tags of the fields that an edit of the manifest may begin with (`db/version_edit.h` in RocksDB). In an edit,
+/// `OLDEST_LOG_TO_KEEP` comes before every field that isn't listed here, so parsing can stop at an unknown tag.
 mod tag {
     pub(super) const COMPARATOR: u64 = 1;
     pub(super) const LOG_NUMBER: u64 = 2;
@@ -18,8 +18,9 @@ mod tag {
     pub(super) const DATABASE_ID: u64 = (1 << 13) + 1;
 }
 
-/// Returns the number of the oldest log whose records are not all in SST files. RocksDB doesn't read older ones, which
-/// a crash may have left behind. Returns 0 if the manifest doesn't say, so that all logs count.
+/// Returns the number of the oldest write-ahead log whose records are not all in SST files. A crash may have left older
+/// logs behind, but RocksDB doesn't read them. Returns 0 if the manifest has no such number, so that all logs are
+/// checked.
 pub(super) fn oldest_needed(database: &Path) -> io::Result<u64> {
     let current = match fs::read_to_string(database.join("CURRENT")) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
@@ -36,7 +37,8 @@ pub(super) fn oldest_needed(database: &Path) -> io::Result<u64> {
             let Some(fragment) = Fragment::read(rest) else {
                 return Ok(oldest);
             };
-            // The beginning of an edit is enough, even of one in several fragments.
+            // Read only the first fragment of each edit, because the number of the log to keep is at the edit's
+            // beginning.
             if fragment.begins() {
                 oldest = oldest.max(log_to_keep(fragment.bytes).unwrap_or(0));
             }
@@ -87,7 +89,7 @@ mod tests {
         assert_eq!(log_to_keep(&edit), Some(299));
         assert_eq!(log_to_keep(&edit[..8]), None);
         assert_eq!(log_to_keep(&edit[..9]), None, "cut short");
-        // A file is added: what follows is of no interest.
+        // This edit begins by adding a file, so the rest of it is ignored.
         assert_eq!(log_to_keep(&[103, 10, 5]), None);
     }
 }

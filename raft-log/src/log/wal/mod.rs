@@ -60,7 +60,7 @@ pub enum LogDamage {
         /// Where that record begins.
         later_at: u64,
     },
-    /// The last record has other bytes than were written.
+    /// The last record's bytes differ from those that were written.
     #[error(
         "the last record of {}, at byte {at}, has its full length and a wrong checksum: bytes have changed, which \
          is no trace of a power cut, so an entry that this node has acknowledged may be lost", .log.display()
@@ -105,8 +105,8 @@ pub struct TornTail {
     pub torn_bytes: u64,
 }
 
-/// Finds the torn tail of a database that is not open, if there is one. The tail spans several logs if the newer ones
-/// hold nothing that can be read. Changes nothing.
+/// Finds the torn tail of a database that is not open, if there is one. The tail spans several logs if the newer logs
+/// have no readable record. Changes nothing.
 pub fn torn_tail(database: &Path) -> Result<Vec<TornTail>, LogDamage> {
     torn_tail_within(database, usize::MAX)
 }
@@ -208,7 +208,7 @@ pub(super) fn cut(database: &Path, torn: &[TornTail]) -> io::Result<()> {
 }
 
 impl TornTail {
-    /// The file that has the tail once it is cut off.
+    /// Returns the path of the file in which the tail is kept after it is cut off.
     pub fn kept(&self) -> PathBuf {
         self.log.with_added_extension(CUT)
     }
@@ -274,7 +274,9 @@ fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<U
         if found.is_none() {
             from = read_records(block_at, block, &mut begun);
             let rest = block.get(from..).unwrap_or_default();
-            // The rest of a full block is padding. The rest of the last block is the beginning of a fragment.
+            // Any remaining bytes are an unreadable fragment, with one exception: in a full block, a remainder that is
+            // shorter than a header is padding. In the last block, even such a short remainder is the beginning of a
+            // fragment.
             if rest.len() >= HEADER || (block.len() < BLOCK && !rest.is_empty()) {
                 found = Some(Unreadable {
                     at: begun.unwrap_or(block_at + from as u64),
@@ -327,8 +329,9 @@ fn runs_over_end(rest: &[u8]) -> bool {
     }
 }
 
-/// Returns the size of the fragment at `from`, if its header has reached the disk and some of its bytes have not.
-/// Anything inside it that looks like a record is only a part of an entry, a label for example.
+/// Returns the size of the fragment at `from` if it is torn, which means that its header has reached the disk but some
+/// of its bytes have not. The caller skips such a fragment, because anything in it that looks like a record is only
+/// data of an entry, such as a label.
 fn torn_fragment(block: &[u8], from: usize) -> Option<usize> {
     let [_, _, _, _, l0, l1, 1..=4] = block.get(from..)?.first_chunk::<HEADER>()? else {
         return None;

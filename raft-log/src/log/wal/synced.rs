@@ -1,7 +1,9 @@
-//! How much of the journal is known to be synced, as it is stored in a row and in the file `SYNCED`.
+//! How much of the journal is known to be synced. This is stored both in a row of the database and in the file
+//! `SYNCED`.
 //!
-//! The file is overwritten after each sync, and is never synced itself. After a kill it is up to date, because the
-//! kernel has it. After a power cut it is older or unreadable. So it may claim less than the disk has, but never more.
+//! The file is overwritten after each sync, but is never synced itself. After a kill it is up to date, because the page
+//! cache has it. After a power cut it may be outdated or unreadable. So it may claim less than the disk has, but never
+//! more.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

@@ -131,7 +131,7 @@ async fn only_what_is_durable_is_purged() {
         .wait_for("purged", LIMIT, |s| s.purged.is_some_and(|p| p.index == durable))
         .await
         .unwrap();
-    // The restart needs exactly what was kept.
+    // A restart needs exactly the entries that the purge has kept.
     cluster.commit("three").await;
     cluster.power_cut(1, 0).await;
     cluster.start(1).await;
@@ -232,7 +232,8 @@ async fn a_replica_that_lost_acknowledged_entries_gets_them_again() {
     cluster.shutdown().await;
 }
 
-/// RFT-15. The leader and one follower commit entries. The follower forgets them, and continues with the third replica.
+/// Checks RFT-15. The leader and one follower commit entries. The follower then loses these entries, and forms a
+/// majority with the third replica.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_follows_no_leader_that_lacks_its_committed_entries() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
@@ -293,7 +294,7 @@ async fn the_log_behind_a_snapshot_is_kept_while_it_travels() {
         .await
         .unwrap()
         .unwrap();
-    // The log moves on while the snapshot is under way, and wants to be purged.
+    // Append more entries during the transfer, and try to purge them.
     for n in 20..40 {
         group.propose(format!("c{n}").into()).await.unwrap();
     }
@@ -309,7 +310,7 @@ async fn the_log_behind_a_snapshot_is_kept_while_it_travels() {
         sent,
         "needed another snapshot"
     );
-    // Caught up: the hold is over.
+    // Once the replica has caught up, the log is no longer held.
     let all = |s: &GroupStatus| s.matched.values().all(|m| *m == s.last_log);
     group.wait_for("all caught up", LIMIT, all).await.unwrap();
     assert!(group.purge(u64::MAX).await.unwrap().is_some());

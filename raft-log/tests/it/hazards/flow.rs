@@ -22,7 +22,7 @@ async fn heartbeats_and_reads_pass_stalled_bulk() {
         let group = group.clone();
         async move { group.propose(vec![0; 1 << 20].into()).await }
     });
-    // Three leases long.
+    // Keep reading for the length of three leases.
     let until = Instant::now() + Duration::from_millis(3 * cluster.config.election_timeout_max_ms);
     while Instant::now() < until {
         group
@@ -48,7 +48,7 @@ async fn bytes_in_flight_are_bounded_even_when_callers_give_up() {
     let group = cluster.group(leader);
     let command = Bytes::from(vec![0; 400 << 10]);
     for _ in 0..2 {
-        // Gives up at once; the bytes stay in flight.
+        // The caller gives up almost at once, but the command's bytes stay in flight.
         let given_up = group
             .propose_within(command.clone(), Duration::from_millis(20))
             .await;
@@ -107,7 +107,7 @@ async fn a_wait_does_not_end_on_a_state_that_is_over() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expired_lease_is_waited_out_on_the_same_node() {
     let mut cluster = Cluster::<Rt>::new(3, THREAD);
-    // A lease is over long before a quorum counts as lost.
+    // Make the quorum timeout far longer than a lease, so that the lease expires first.
     cluster.config.quorum_timeout_ms = 60_000;
     let leader = cluster.form().await;
     cluster.commit("one").await;
@@ -116,7 +116,7 @@ async fn an_expired_lease_is_waited_out_on_the_same_node() {
     // Nobody can be elected, and the leader hears from nobody.
     cluster.hub.lose(&[VOTE, PRE_VOTE]);
     cluster.hub.isolate(leader);
-    // Proposals are accepted while the lease lasts. After that they are refused, in the end with "no quorum".
+    // Proposals are accepted while the lease lasts. After that they are refused, and finally fail with `NoQuorum`.
     let expired = async {
         loop {
             match group

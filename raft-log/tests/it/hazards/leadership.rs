@@ -58,7 +58,7 @@ async fn a_restarted_replica_gives_no_vote_for_one_lease() {
     cluster.shutdown().await;
 }
 
-/// RFT-6: its own candidacy would break the same lease.
+/// Checks RFT-6. A campaign is a vote for the replica itself, so it would violate the lease like any other vote.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_replica_is_no_candidate_for_one_lease() {
     let (mut cluster, _) = Cluster::<Rt>::formed(1, THREAD).await;
@@ -103,8 +103,8 @@ async fn a_joint_configuration_left_by_a_dead_leader_is_finished() {
     cluster.add(4, 204);
     cluster.start(4).await;
     add_learner(&cluster.group(leader), 204).await;
-    // The leader is cut off as soon as it applied the joint configuration: the second half of the
-    // change cannot leave it.
+    // Isolate the leader as soon as it has applied the joint configuration, so that it can't replicate the second half
+    // of the change.
     let hub = cluster.hub.clone();
     cluster.machine(leader).on_membership(move |bytes| {
         if describe_membership(bytes).unwrap().0.len() == 2 {

@@ -8,12 +8,13 @@ use crate::support::Cluster;
 use crate::support::cluster::LIMIT;
 use crate::{Rt, THREAD};
 
-/// Callers wait far longer than the quorum timeout.
+/// The callers' timeout, which is far longer than the quorum timeout.
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
-/// More than the quorum timeout and two elections, less than any deadline.
+/// A time that is longer than the quorum timeout plus two elections, but shorter than any caller's timeout.
 const SOON: Duration = Duration::from_secs(20);
 
-/// Three nodes of which one is left.
+/// Returns a cluster of three nodes of which only one is still running, and that node. `leads` says whether the
+/// survivor is the leader.
 async fn lone_survivor(leads: bool) -> (Cluster<Rt>, u64) {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     cluster.commit("one").await;
@@ -43,7 +44,8 @@ async fn a_leader_without_quorum_says_so_soon() {
     let group = cluster.group(leader);
     let limit = Duration::from_millis(cluster.config.quorum_timeout_ms);
     let started = Instant::now();
-    // Both are under way while the quorum is lost. The proposal may have been taken before.
+    // Both calls are in flight when the quorum is found to be lost. The proposal may have been accepted before that, in
+    // which case its outcome is unknown.
     let (read, proposed) = tokio::join!(
         group.read_index(LONG_TIMEOUT),
         group.propose_within("two".into(), LONG_TIMEOUT)
@@ -101,7 +103,7 @@ async fn a_follower_of_nobody_says_so() {
     cluster.shutdown().await;
 }
 
-/// An election is no lost quorum: no caller gets that error when one leader dies.
+/// An election doesn't count as a lost quorum, so no caller gets that error when only the leader dies.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_leader_is_no_lost_quorum() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
@@ -119,7 +121,7 @@ async fn a_dead_leader_is_no_lost_quorum() {
     cluster.shutdown().await;
 }
 
-/// The only voter is its own majority, however long nothing happens.
+/// The only voter is its own majority, no matter how long the group is idle.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_voter_never_lost_its_quorum() {
     let (cluster, leader) = Cluster::<Rt>::formed(1, THREAD).await;

@@ -55,7 +55,7 @@ async fn a_leader_whose_disk_hangs_hands_over_and_recovers() {
     );
     assert_eq!(group.read_index(LONG_TIMEOUT).await, Err(ReadError::Stalled));
 
-    // The others take over although this node can't even store that they did.
+    // The other nodes take over, even though this node's disk can't store the new vote.
     let rest = cluster.others(leader);
     let to = cluster.replica(rest[0]);
     let handed = group.transfer_leader(to, Duration::from_secs(2)).await;
@@ -92,7 +92,7 @@ async fn a_hung_follower_disk_does_not_stop_the_others() {
         .await
         .unwrap()
         .unwrap();
-    // The follower hears from a healthy leader, so its hung disk is no lost quorum.
+    // The follower hears from a healthy leader, so it doesn't report a lost quorum although its disk hangs.
     let until = Instant::now() + Duration::from_millis(3 * cluster.config.quorum_timeout_ms);
     while Instant::now() < until {
         cluster.group(leader).propose("x".into()).await.unwrap();

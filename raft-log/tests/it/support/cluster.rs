@@ -23,7 +23,7 @@ pub struct Cluster<R: AsyncRuntime> {
     pub config: GroupConfig,
     pub options: LogOptions,
     nodes: BTreeMap<Node, NodeState<R>>,
-    /// The arguments of the calls of the error hooks.
+    /// The messages that the error hooks were called with.
     pub fatals: Arc<Mutex<Vec<String>>>,
     pub group_fatals: Arc<Mutex<Vec<String>>>,
     pub contradicted: tokio::sync::watch::Sender<Vec<ReplicaId>>,

@@ -232,7 +232,7 @@ impl SnapshotReader for Chunks {
         Ok(self.content.len() as u64)
     }
 
-    /// Commands are only appended, so what is staged is the beginning of each later snapshot.
+    /// Commands are only appended, so the staged data is a prefix of every later snapshot.
     fn resume(&mut self, description: &[u8]) -> bool {
         let staged = u64::from_le_bytes(description.try_into().unwrap());
         self.content = self.content.slice(staged as usize..);

@@ -30,7 +30,7 @@ pub struct Hub<R: AsyncRuntime> {
     pub opened_streams: AtomicU64,
     /// The lanes of the opened append streams.
     pub lanes: Mutex<HashSet<Lane>>,
-    /// Records the frames of the append streams, once a test has put a list here.
+    /// Records the frames of the append streams, if a test has set this to `Some`.
     pub append_frames: Mutex<Option<Vec<Bytes>>>,
     /// Frames of snapshots delivered.
     pub snapshot_frames: watch::Sender<u64>,
@@ -53,7 +53,7 @@ struct State<R: AsyncRuntime> {
     bulk_stalled: watch::Sender<bool>,
     /// How long a control message and its response take.
     round_trip: Duration,
-    /// Snapshots stop before this frame.
+    /// If set, snapshots pause before the frame with this number.
     snapshot_gate: watch::Sender<Option<u64>>,
     recorded: Vec<(Target, u32, Bytes)>,
     /// How many messages, streams and snapshots were begun for each node.
@@ -261,7 +261,7 @@ impl<R: AsyncRuntime> Network for Link<R> {
                     request
                 }
             });
-            // What is sent over a cut link is lost, and the connection with it.
+            // A message that is sent over a cut link is lost, and the connection breaks.
             let sending = hub.clone();
             let requests = requests.take_while(move |_| future::ready(sending.connected(from, to)));
             let responses = log.handle_append(
