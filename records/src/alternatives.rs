@@ -1,5 +1,5 @@
-//! Simplifies a filter for a row group that is read only because its attributes may match. Tests of the text are
-//! dropped if the index shows that they can't match there.
+//! Simplifies a filter for a row group that is read only because its attributes may match. A test of the text is
+//! dropped from the filter if the index shows that no text in the row group passes it.
 
 use std::borrow::Cow;
 
@@ -14,11 +14,11 @@ use crate::scan::{Scanner, Source};
 const CACHED_LOOKUPS: usize = 24;
 
 impl Scanner {
-    /// Returns a filter that selects the same rows of `source`, without the tests of texts that the index rules out
-    /// there.
+    /// Returns a filter that selects the same rows of `source` as `filter`. It leaves out the tests of the text that,
+    /// according to the index, no row of `source` passes.
     pub(crate) fn simplified<'a>(&self, filter: &'a Filter, source: &Source) -> Result<Cow<'a, Filter>> {
         match source {
-            // The index of an archived block would cost further requests.
+            // Skip archived blocks, because reading their index would cost more requests to the object store.
             Source::RowGroup(block, row_group)
                 if tests_any_attribute(filter) && !self.view.is_archived(*block) =>
             {

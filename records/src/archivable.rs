@@ -50,7 +50,8 @@ impl Store {
     ) -> Result<Option<Draft>> {
         let manifest = self.durable_manifest();
         let writer = RefCell::new(writer);
-        // Unless an `ArchiveCommand::Open` entry has announced the backup, the state machine would ignore the draft.
+        // Prepare nothing unless an `ArchiveCommand::Open` entry has announced the backup, because the state machine
+        // would ignore the draft.
         if manifest.masks.archived.opening.is_none() {
             return Ok(None);
         }

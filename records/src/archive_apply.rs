@@ -10,8 +10,8 @@ use crate::archived::{Archived, Item, Opening};
 use crate::block::{Block, Location};
 use crate::masks::Masks;
 
-/// Deletions are remembered while a backup prepares its items. If the backup hasn't listed them after this time, the
-/// deletions can be forgotten anyway.
+/// How long the state machine waits for a backup to list its items. Deletions are remembered while a backup prepares
+/// items, but after this time they can be forgotten anyway.
 const MAX_OPEN_MS: i64 = 24 * 60 * 60 * 1_000;
 
 impl Masks {
@@ -28,7 +28,8 @@ impl Masks {
             }
             ArchiveCommand::List(changes) if changes.is_empty() => archived.opening = None,
             ArchiveCommand::List(changes) => {
-                // TRC-8. Only the deletions and watermarks since the opening entry are guaranteed to be in the masks.
+                // TRC-8. Accept only drafts that were prepared after the backup's `Open` entry, because only the
+                // deletions and watermarks since that entry are guaranteed to be in the masks.
                 let is_current = |change: &Change| {
                     let since_opening = |opening: Opening| (opening.index..index).contains(&change.as_of);
                     archived.opening.is_some_and(since_opening) || mutant!("stale_record_draft_listed")
@@ -64,8 +65,10 @@ impl Masks {
     }
 
     /// Whether deletions should stop waiting for the drafts of the latest backup, as of entry `index` and the log time
-    /// `now_ms`. That is the case if this entry is a deletion and the backup has already listed items, or if a deletion
-    /// has followed the backup's start and that start is more than `MAX_OPEN_MS` ago.
+    /// `now_ms`. They should in two cases:
+    ///
+    /// * This entry is a deletion, and the backup has already listed items.
+    /// * The backup began more than `MAX_OPEN_MS` ago, and there has been a deletion since then.
     pub(crate) fn has_outdated_opening(&self, index: u64, now_ms: i64) -> bool {
         let (Some(opening), Some(deletion)) = (self.archived.opening, self.deletions.last()) else {
             return false;
@@ -95,7 +98,8 @@ impl Archived {
             Work::Add(entries) if entries.start > self.first_local && !mutant!("archive_skips_entries") => {}
             Work::Add(entries) if entries.end <= self.first_local || entries.end > purged_before => {}
             Work::Add(entries) => {
-                // The disk limit may have deleted the draft's first records meanwhile.
+                // Begin the item at `first_local`, because the disk limit may have deleted the draft's first records
+                // since it was prepared.
                 self.items.extend(new(self.first_local..entries.end));
                 self.first_local = entries.end;
             }

@@ -103,6 +103,6 @@ pub(crate) enum ArchiveCommand {
     List(Vec<Change>),
     /// Removes items that are lost.
     Discard(Vec<ItemRef>),
-    /// The disk limit deletes the local records through this entry.
+    /// Deletes the local records up to and including the entry with this index, to enforce the disk limit.
     Evict(u64),
 }

@@ -20,26 +20,26 @@ pub(crate) struct Item {
     pub(crate) reference: ItemRef,
     /// The block. Its summary lists no services and only a few intervals.
     pub(crate) block: Arc<Block>,
-    /// The log entries that the item stands for. Any records of earlier entries in it are hidden.
+    /// The range of log entries that the item covers. If the block has records of earlier entries, they are hidden.
     pub(crate) entries: Range<u64>,
-    /// The records of all deletions before this log index are erased from the item.
+    /// The item no longer contains any record that was deleted by an entry before this log index.
     pub(crate) purged_before: u64,
 }
 
-/// The entry with which the latest backup began, while its drafts can still be listed.
+/// The entry with which the latest backup began. It is kept as long as the drafts of that backup can still be listed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Opening {
     pub(crate) index: u64,
     pub(crate) time_ms: i64,
-    /// Whether the backup has listed items. Its further entries follow within moments, if at all.
+    /// Whether the backup has listed items. If it has more to list, those entries follow almost immediately.
     pub(crate) has_listed: bool,
 }
 
 #[derive(Clone, Default)]
 pub(crate) struct Archived {
     pub(crate) opening: Option<Opening>,
-    /// The replica's own records of entries before this index are hidden. The items have them, unless the disk limit
-    /// has deleted them.
+    /// The replica's own records of entries before this index are hidden. These records are in the archive, unless the
+    /// disk limit has deleted them.
     pub(crate) first_local: u64,
     /// The items, in the order of their entries.
     pub(crate) items: Vec<Item>,

@@ -1,5 +1,5 @@
-//! Reads a block from the archive. The block's item holds the same chunks in which a snapshot sends the file, so that
-//! it can share the objects of a backup.
+//! Reads a block from the archive. An item holds the block's file in the same chunks that a snapshot would send, so
+//! that the item can share objects with a backup.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -23,8 +23,8 @@ pub(crate) const BLOCK: &[u8; 4] = b"QRGN";
 /// The maximum time between the arrivals of any two records of a block.
 pub(crate) const MAX_ARRIVAL_MS: u64 = 24 * 60 * 60 * 1_000;
 const MINUTE_MS: i64 = 60_000;
-/// If a block's size is in this range, its index is sent in small chunks. Larger blocks don't need that, because the
-/// two frames of the usual size that a lookup reads are less than a hundredth of the block.
+/// The range of block sizes for which the index is sent in small chunks. Larger blocks don't need small chunks: a
+/// lookup reads two frames, and two frames of the usual size are less than a hundredth of such a block.
 const SMALL_BLOCK_BYTES: Range<u64> = 64 << 10..16 << 20;
 const MALFORMED_SUMMARY: &str = "its summary is malformed, or its checksum is wrong";
 /// An empty window, for a `Holding` without a known gap.
@@ -44,7 +44,7 @@ pub struct RowGroup {
     pub(crate) bytes: usize,
     /// The approximate size without compression.
     pub(crate) plain_bytes: usize,
-    /// The checksum of all bytes of the row group, for when it is copied.
+    /// The checksum of all bytes of the row group. It is verified when the row group is copied.
     pub(crate) checksum: u32,
 }
 
@@ -64,12 +64,12 @@ impl Holding {
         self.gap.contains(window.start_ns) && self.gap.contains(window.end_ns)
     }
 
-    /// False if no record starts in the window.
+    /// Whether a record may start in the window. Only `false` is certain.
     pub(crate) fn may_start_in(&self, window: Window) -> bool {
         self.extent.start_ns.overlaps(window) && !self.misses(window)
     }
 
-    /// False if all records lie wholly outside of the window.
+    /// Whether a record may overlap the window. Only `false` is certain.
     pub(crate) fn may_touch(&self, window: Window) -> bool {
         self.extent.distance_ns(window) == 0 && !self.misses(window)
     }
@@ -128,8 +128,8 @@ pub(crate) struct Summary {
     pub(crate) index: Index,
     pub(crate) directory_offset: u64,
     pub(crate) directory_bytes: usize,
-    /// An upper bound on the length of the ids in the block's texts. Only archived blocks have a bound below the
-    /// maximum, which lets a search skip the keys of longer ids.
+    /// An upper bound on the length of the ids in the block's texts. It lets a search skip the index lookups for longer
+    /// ids. The bound is computed only for archived blocks, and has the maximum value for all others.
     pub(crate) longest_id: usize,
 }
 
@@ -328,8 +328,8 @@ pub(crate) struct OpenBlock {
 }
 
 impl OpenBlock {
-    /// Returns the row groups, whose number matches that in the index. If a record has two copies, the copy that
-    /// arrived first is in the earlier row group or row.
+    /// Returns the row groups. Their number is checked to equal the number of row groups in the index. If a record has
+    /// two copies, the copy that arrived first is in the earlier row group or row.
     pub(crate) fn row_groups(&self) -> Result<&[RowGroup]> {
         if let Some(row_groups) = self.row_groups.get() {
             return Ok(row_groups);

@@ -66,7 +66,7 @@ impl<'a> CopySource<'a> {
 
     /// Forgets all codes, so that rows can be copied to another builder.
     pub(crate) fn forget(&mut self) {
-        // Every row has an arrival, so if that has no code, nothing was copied.
+        // Every row has an arrival. So if the arrival has no code, no row was copied and there is nothing to clear.
         if self.arrival.1.take().is_some() {
             self.codes.fill(None);
             self.columns.fill(None);
@@ -228,7 +228,7 @@ impl TableBuilder {
         let from = &texts.templates.dictionary;
         let code = from.codes[row];
         if texts.templates.has_strings(code) {
-            // Each row group chooses its own strings, so this one needs the text as it arrived.
+            // Each row group chooses its own strings, so rebuild the original text instead of copying the template.
             let mut buffer = std::mem::take(&mut self.text);
             self.push_text(texts.get(row, &mut buffer));
             self.text = buffer;
@@ -261,7 +261,7 @@ impl TableBuilder {
     #[inline]
     fn push_attribute(&mut self, attribute: u32, item: &[u8]) {
         let (column, last_row) = &mut self.attributes[attribute as usize];
-        // Filters see only the first value of a key.
+        // If a row has a key more than once, store only the first value here, because filters see only that value.
         if std::mem::replace(last_row, self.numbers.len()) != self.numbers.len() {
             self.bytes += column.push(item);
             self.shape.push(attribute);
@@ -353,8 +353,8 @@ impl TableBuilder {
         }
     }
 
-    /// Returns the starts as differences. The first start of a run is relative to the first start of the previous run,
-    /// and each other start to the previous row. In a row group, no difference is negative.
+    /// Returns the start times as differences. The first row of a run is relative to the first row of the previous run.
+    /// Every other row is relative to the row before it. In a row group, no difference is negative.
     fn start_differences(&self) -> Vec<i64> {
         let mut differences = Vec::with_capacity(self.rows());
         let mut first = 0;
@@ -368,8 +368,8 @@ impl TableBuilder {
         differences
     }
 
-    /// Encodes a column of references to ids. Returns a number for each row, and the bytes of the referenced ids that
-    /// no other row of the same run has.
+    /// Encodes a column of references to ids. Returns a number for each row, which usually gives the distance to the
+    /// referenced row in the same run. Also returns the bytes of the referenced ids that aren't found in the same run.
     fn references(&self, references: &[u64]) -> (Vec<i64>, Vec<u8>) {
         let mut numbers = Vec::with_capacity(self.rows());
         let mut others = Vec::new();

@@ -170,7 +170,7 @@ impl ByTime<'_> {
     }
 
     /// Opens one block, or reads one part or row group. Returns `None` if it only opened a block, or could rule out the
-    /// part or row group. That doesn't mean that the iteration has ended, which `next_ns` tells.
+    /// part or row group. So `None` doesn't mean that the iteration has ended: use `next_ns` to check for the end.
     pub fn step(&mut self) -> Result<Option<Found>> {
         let Some(number) = self
             .order

@@ -35,7 +35,7 @@ pub struct Matches<'a> {
 /// A callback that takes the matches of one table. An error ends the scan.
 pub type VisitMatches<'a> = dyn FnMut(&Matches<'_>) -> Result<()> + 'a;
 
-/// A scan that has found its sources.
+/// A scan whose sources have been determined.
 pub struct Scan<'a> {
     /// The parts and row groups with starts in the window, oldest first.
     pub sources: Vec<Source>,

@@ -1,4 +1,5 @@
-//! The list of a table's columns. Each has a tag and two pieces, which are in the list or follow it as pages.
+//! The list of a table's columns. Each column has a tag and two pieces of data. A piece is stored either inline in the
+//! list, or in a page after the list.
 
 use bytes::Bytes;
 use quorate_series::varint::{Reader, put_bytes, put_u64};
@@ -37,7 +38,7 @@ pub(crate) struct Column {
 /// A table that was just built.
 pub(crate) struct Encoded {
     pub(crate) rows: usize,
-    /// The number of columns before those of attributes.
+    /// The number of columns that precede the attribute columns.
     pub(crate) fixed: usize,
     pub(crate) columns: Vec<(Vec<u8>, [Vec<u8>; 2])>,
 }

@@ -1,7 +1,7 @@
 //! Joins neighbouring blocks, and erases records that are expired, deleted or archived.
 //!
-//! Only durable watermarks and deletions count. Otherwise the state after a restart, or in a snapshot, would match no
-//! position of the log.
+//! Compaction considers only the watermarks and deletions that are durable. Otherwise the state after a restart, or in
+//! a snapshot, would not correspond to any position of the log.
 
 use std::collections::HashSet;
 use std::ops::Range;
@@ -77,8 +77,8 @@ fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
     expired_bytes > 0.0 && 2.0 * expired_bytes >= bytes
 }
 
-/// Returns how many of the first blocks fit into one block of at most `max_bytes`, and how many of them are worth
-/// joining, which may be 0.
+/// Returns two counts of blocks from the start of `blocks`: how many fit into one block of at most `max_bytes`, and how
+/// many are worth joining. The second count may be 0.
 pub(crate) fn joinable<'a>(
     store: &Store,
     blocks: impl Iterator<Item = &'a Block>,
@@ -194,11 +194,12 @@ impl Step<'_> {
             .open(&listed.block, listed.purged_before, first_local)
     }
 
-    /// Replaces blocks by one that has their visible records.
+    /// Replaces the given blocks by a single block that has only their visible records.
     fn rewrite(&self, numbers: Range<usize>, inputs: &[Input]) -> Result<bool> {
         let block = self.rewriter().write(inputs)?;
         let purged_before = self.manifest.progress.next_index();
-        // Meanwhile only flushes have changed the list, and they append to it.
+        // The range `numbers` is still valid: only flushes can have changed the list meanwhile, and they only append to
+        // it.
         self.store.commit(self.installs, |manifest| {
             let listed = block.map(|block| Listed { block, purged_before });
             manifest.blocks.splice(numbers, listed);

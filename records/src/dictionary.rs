@@ -14,7 +14,7 @@ use crate::page::rest;
 pub(crate) struct Interner {
     bytes: Vec<u8>,
     ends: Vec<usize>,
-    /// Each code with the hash of its string, so that the table grows without reading the strings again.
+    /// Each code with the hash of its string. Storing the hash lets the table grow without reading the strings again.
     codes: HashTable<(u32, u32)>,
     hasher: DefaultHashBuilder,
 }
@@ -72,8 +72,8 @@ pub(crate) fn plane_starts(codes: &[u8]) -> Vec<usize> {
 #[derive(Default)]
 pub(crate) struct DictionaryBuilder {
     items: Interner,
-    /// The symbol of each row: 0 for a new item, and otherwise the item's code plus 1. So unique items need no space
-    /// for their codes.
+    /// The symbol of each row: 0 if the row's item is new, and otherwise the item's code plus 1. A column of unique
+    /// items thus has only zeros, which compress to almost nothing.
     symbols: Vec<u32>,
     last: Option<u32>,
 }
@@ -223,7 +223,7 @@ impl Dictionary {
         self.ends.len()
     }
 
-    /// The item with a code.
+    /// Returns the item that has this code.
     #[inline]
     pub fn get(&self, code: u32) -> &[u8] {
         item(&self.bytes, &self.ends, code)

@@ -24,10 +24,10 @@ pub struct Relief {
 pub struct DiskUsage {
     /// The bytes that each tenant takes in the local files.
     pub bytes_by_tenant: BTreeMap<String, u64>,
-    /// The arrival time of the records that the disk limit would delete next, which are the oldest local ones of the
+    /// The arrival time of the records that the disk limit would delete next. These are the oldest local records of the
     /// largest tenant.
     pub next_cut_arrival_ms: Option<i64>,
-    /// What has to be done to meet the limit. It is empty if the commands so far suffice.
+    /// What has to be done to meet the limit. It is empty if the commands that were already applied free enough space.
     pub relief: Relief,
 }
 

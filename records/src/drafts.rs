@@ -30,10 +30,11 @@ use crate::scan::{Scanner, Source, View};
 use crate::store::Store;
 use crate::text;
 
-/// Small blocks are joined up to this many times [`Options::min_archived_bytes`](crate::Options::min_archived_bytes).
+/// Small blocks are joined into blocks whose size is at most this factor times
+/// [`Options::min_archived_bytes`](crate::Options::min_archived_bytes).
 const JOINED_PER_MIN_BYTE: u64 = 8;
-/// The maximum number of intervals that an item keeps in memory. Retention is thus exact to an hour in a block of a
-/// day.
+/// The maximum number of intervals that an item keeps in memory. For a block that covers a day, retention is thus
+/// accurate to an hour.
 const MAX_INTERVALS: i128 = 24;
 /// The maximum number of items, and about the maximum number of bytes, that one draft searches for deleted records.
 const MAX_CHECKED: (usize, u64) = (64, 1 << 30);
@@ -70,8 +71,8 @@ pub(crate) fn due_blocks<'a>(
         .blocks
         .iter()
         .filter(|listed| !masks.hides_block(&listed.block, from));
-    // With a wrong clock, a block can have a timestamp in the future. It is still older than the blocks after it, and
-    // must not hold them back.
+    // A wrong clock can give a block a timestamp in the future. Such a block is still older than the blocks after it,
+    // so don't stop at it, or they would never be archived.
     let old =
         live.take_while(|listed| last_ms(listed) < before_ms || last_ms(listed) > manifest.progress.now_ms);
     let mut due = Vec::from_iter(old);
@@ -88,8 +89,8 @@ fn has_expired_tenant(masks: &Masks, item: &Item) -> bool {
 }
 
 impl Store {
-    /// Like [`joinable`], but for the archive, where only small blocks are joined. Larger blocks keep the objects that
-    /// a backup has uploaded.
+    /// Like [`joinable`], but for the archive, where only small blocks are joined. Larger blocks are left unchanged, so
+    /// that they can reuse the objects that a backup has already uploaded.
     fn joinable_in_archive<'a>(&self, blocks: impl Iterator<Item = &'a Block>) -> (usize, usize) {
         let min_bytes = self.options.min_archived_bytes;
         let small = blocks.take_while(|block| block.bytes() < min_bytes);
@@ -100,7 +101,8 @@ impl Store {
     /// expired tenant. Deletions are not considered.
     fn items_to_rewrite(&self, masks: &Masks, items: &[Item]) -> usize {
         match self.joinable_in_archive(items.iter().map(|item| &*item.block)) {
-            // The next item doesn't fit, so no later item can ever be joined with these.
+            // The next item doesn't fit, so no later item can ever be joined with these. Join them now instead of
+            // waiting for more.
             (fitting @ 2.., _) if fitting < items.len() => fitting,
             (_, 0) => items
                 .first()
@@ -138,7 +140,8 @@ impl Drafter<'_> {
         let archived = &self.manifest.masks.archived;
         for number in archived.items.partition_point(|item| item.entries.end <= from)..archived.items.len() {
             match self.of_items(number) {
-                // The backup reports a lost item. Until the item is back or discarded, it must not block the others.
+                // Skip a lost item, which the backup reports elsewhere. It must not block the other items until it is
+                // recovered or discarded.
                 Ok(None) | Err(StoreError::Archive(ArchiveError::Lost(_))) => {}
                 drafted => return drafted,
             }
@@ -233,8 +236,8 @@ impl Drafter<'_> {
         Ok(numbers.len())
     }
 
-    /// Whether a deletion hides a record in these row groups. An expired record counts too, because a deletion has to
-    /// erase it.
+    /// Whether a deletion hides a record in these row groups. This includes expired records, because a deletion has to
+    /// erase those too.
     fn has_deleted(&self, scanner: &Scanner, number: usize, row_groups: &[u32]) -> Result<bool> {
         if row_groups.is_empty() {
             return Ok(false);
@@ -371,8 +374,8 @@ fn drafted(items: &[Item], work: impl FnOnce(Vec<ItemRef>) -> Work, block: Optio
     }
 }
 
-/// Returns a hash of the watermarks and deletions that may have removed a draft's records from view since the entry
-/// that began the archiving (the *opening*). All replicas keep that information, whatever records they have erased.
+/// Returns a hash of the watermarks and deletions that may have hidden records of a draft since the backup's `Open`
+/// entry. All replicas keep these watermarks and deletions, whichever records they have already erased.
 fn basis(masks: &Masks, entries: &Range<u64>, description: &Description) -> u64 {
     let opened_at = masks.archived.opening.map_or(u64::MAX, |opening| opening.index);
     let mut numbers = vec![
@@ -402,7 +405,8 @@ fn few_intervals(block: &Block) -> Vec<Interval> {
     for interval in &block.summary.intervals {
         let step = (i128::from(interval.last_ms) - i128::from(times.min)) * MAX_INTERVALS / length_ms;
         let step = step.clamp(0, MAX_INTERVALS - 1);
-        // Erased records may have been later than all that are left.
+        // Clamp the interval to the block's extent, because the interval may have ended with records that are now
+        // erased.
         let last_index = interval.last_index.min(block.extent.index.max);
         let mut next = Interval {
             last_index,

@@ -76,11 +76,12 @@ pub struct Checkpoint {
 /// The additional state that a [`Checkpoint`] has about the latest step, which may be pending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extension {
-    /// The last entry for which earlier steps have also done the delayed work, such as counting unanswered calls.
+    /// The index of the last entry whose delayed work was done by earlier steps. An example of delayed work is counting
+    /// unanswered calls.
     pub delayed_after_index: u64,
-    /// The last entry for which the delayed work is done once this step has finished.
+    /// The index of the last entry whose delayed work will be done when this step has finished.
     pub delayed_through_index: u64,
-    /// The revision of the meta group's documents whose settings the step follows.
+    /// The revision of the meta group's documents from which the step takes its settings.
     pub revision: u64,
     /// The entries after this index are processed by the rules of format level 8. `None` before that level.
     pub level_8_after_index: Option<u64>,
@@ -115,16 +116,16 @@ pub enum Command {
         /// The time range in which the records start.
         window: Window,
     },
-    /// Replaces the checkpoint, if it is further.
+    /// Replaces the stored checkpoint if this one is further ahead.
     Checkpoint(Checkpoint),
-    /// Sets the log's time back to that of the entry. Only from format level 7 on.
+    /// Sets the log's time back to the time of this entry. Requires format level 7.
     SetBack,
     /// Hides the records of earlier entries up to the given index, unless they are in the archive. Only from format
     /// level 7 on.
     Evict(u64),
 }
 
-/// An entry whose command has this tag and these fields.
+/// Encodes an entry from the tag and the encoded fields of its command.
 pub(crate) fn entry_of(signal: &Signal, now_ms: i64, tag: u8, fields: &[u8]) -> Bytes {
     let mut out = signal.header(ENTRY);
     put_i64(&mut out, now_ms);
@@ -175,7 +176,7 @@ pub fn encode_entry(signal: &Signal, now_ms: i64, command: &Command) -> Bytes {
     seal(out).into()
 }
 
-/// A [`Command`] whose parts are still in the entry.
+/// A decoded [`Command`] that borrows its parts from the entry instead of copying them.
 pub(crate) enum Decoded<'a> {
     Write(Vec<&'a [u8]>),
     Watermark(Option<&'a str>, u64),

@@ -11,7 +11,8 @@ use crate::page::list;
 use crate::streams::service_of;
 use crate::table::Table;
 
-/// If a tenant has more services than this in a block, the block doesn't list them, because the lists stay in memory.
+/// The maximum number of services that a block lists for one tenant. If there are more, the block lists none. The limit
+/// exists because the lists stay in memory.
 const MAX_SERVICES: usize = 1_000;
 
 /// The least and the greatest of some numbers.
@@ -98,7 +99,7 @@ impl Extent {
         }
     }
 
-    /// Whether a record may start in the window and match the filter. Only the bounds are checked, so just `false` is
+    /// Whether a record may start in the window and match the filter. Only the bounds are checked, so only `false` is
     /// certain.
     pub(crate) fn may_match(&self, filter: &Filter, window: Window) -> bool {
         self.start_ns.overlaps(window) && self.durations_may_match(filter)
@@ -159,7 +160,8 @@ impl Extent {
     }
 }
 
-/// The services of some records, sorted by name, each with the bounds of its starts. `None` if there are too many.
+/// The services of some records, sorted by name, each with the bounds of its records' start times. `None` if there are
+/// too many services.
 pub(crate) struct Services(pub(crate) Option<Vec<(Text, Bounds<u64>)>>);
 
 impl Services {

@@ -65,7 +65,8 @@ pub struct Field {
 }
 
 impl Field {
-    /// The values of all attributes, whatever their keys. Only reads may test it, and the index doesn't serve it.
+    /// Returns the field that stands for the values of all attributes, whatever their keys. Only the filters of reads
+    /// may test this field, and they can't use the index for it.
     pub fn any_attribute() -> Field {
         Field {
             number: ATTRIBUTE,

@@ -23,7 +23,8 @@ use crate::page::{CHUNK_BYTES, Chunking};
 use crate::signal::Signal;
 
 const MANIFEST: &str = "MANIFEST";
-/// The marker of a directory that is being erased. While it exists, all other files are invalid.
+/// The name of the marker file in a directory that is being erased. While the marker exists, all other files are
+/// invalid.
 const ERASED: &str = "ERASED";
 const TEMPORARY: &str = ".tmp";
 /// The error number that Linux and macOS report for a sector that can't be read.
@@ -156,7 +157,8 @@ fn unreadable(path: &Path, error: io::Error) -> StoreError {
 
 #[derive(Default)]
 struct Uses {
-    /// The number of [`Pinned`] handles of each file. The same content can be written or installed twice.
+    /// The number of [`Pinned`] handles of each file. A file can have several, because the same content can be written
+    /// or installed twice.
     pins: HashMap<u128, usize>,
     /// The files that the manifest on disk may name.
     named: HashSet<u128>,
@@ -198,7 +200,7 @@ impl Directory {
         manifest_path(&self.path)
     }
 
-    /// Remembers `error` if it is the first one that means damage.
+    /// Remembers `error` if it indicates damage and no earlier damage is remembered.
     pub(crate) fn note(&self, error: &StoreError) {
         if !mutant!("span_damage_forgotten") {
             self.damage.note(error);
@@ -208,7 +210,8 @@ impl Directory {
     /// Replaces the manifest, atomically and durably. The caller must have pinned the files that the manifest names.
     pub(crate) fn write_manifest(&self, bytes: &[u8], named: HashSet<u128>) -> Result<()> {
         sync_directory(&self.path)?;
-        // If a step fails, either manifest may be the one that a restart finds.
+        // Protect the files of both the old and the new manifest, because a restart may find either one if a step below
+        // fails.
         self.uses.lock().named.extend(&named);
         let mut file = self.create()?;
         file.write(bytes)?;

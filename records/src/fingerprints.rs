@@ -18,7 +18,7 @@ use crate::signal::Signal;
 const FINGERPRINTS: &[u8; 4] = b"QRFP";
 /// How long a part is remembered, in the time of the log.
 const REMEMBERED_MS: i64 = 60 * 60 * 1_000;
-/// A flush joins files of fingerprints only if the result has at most this many.
+/// A flush joins files of fingerprints only if the result has at most this many fingerprints.
 const MAX_JOINED: u64 = 65_536;
 
 /// A fingerprint, and when it arrived.

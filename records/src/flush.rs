@@ -16,12 +16,13 @@ use crate::part::Part;
 use crate::store::Store;
 use crate::writer::{BlockWriter, sorted_rows};
 
-/// The records of about this many row groups are decoded and sorted at once, if they fit into [`Store::set_sort_bytes`].
+/// A flush decodes and sorts the records for about this many row groups at once, if they fit into the memory that
+/// [`Store::set_sort_bytes`] allows.
 const SORTED_ROW_GROUPS: u64 = 64;
 
 impl Store {
-    /// Makes all applied entries durable, and returns the index of the last. Returns `None` if there was nothing to do,
-    /// or if a snapshot was installed meanwhile.
+    /// Makes all applied entries durable, and returns the index of the last of them. Returns `None` if there was
+    /// nothing to do, or if a snapshot was installed meanwhile.
     pub fn flush(&self) -> Result<Option<u64>, StoreError> {
         let _flushing = self.flushing.lock();
         let state = self.state.lock();

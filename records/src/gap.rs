@@ -1,5 +1,6 @@
-//! Chooses the [gap](crate::block::Holding::gap) of an archived block: a time range in which a tenant has no records
-//! there. Reads of recent times should fall into it, so that they can skip the block.
+//! Chooses the [gap](crate::block::Holding::gap) of an archived block: a time range in which the block has no records
+//! of a tenant. The gap should cover the times that reads of recent data ask for, so that those reads can skip the
+//! block.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +15,12 @@ const AHEAD_NS: u64 = HOUR_NS;
 
 /// The times of one tenant's records in a block.
 pub(crate) struct Times {
-    /// Records that start later come from clocks that are ahead.
+    /// Records that start after this time come from clocks that are ahead.
     usual_until_ns: u64,
     /// The time just after the end of all records that start by `usual_until_ns`.
     after_usual_ns: u64,
-    /// The time ranges of the records from clocks that are ahead, by the binary logarithm of how far ahead they are.
+    /// The time ranges of the records from clocks that are ahead. The key is the binary logarithm of how far ahead the
+    /// records are.
     ahead: BTreeMap<u32, Window>,
 }
 
@@ -42,9 +44,9 @@ impl Times {
         window.end_ns = window.end_ns.max(end_ns);
     }
 
-    /// Returns the time range without records that is most useful from `now_ms` on. Near times count more than far
-    /// ones, because the block may have expired by then: a gap from the first to the tenth day is worth as much as one
-    /// from the tenth to the hundredth.
+    /// Returns the time range without records that is most useful from `now_ms` on. The near future counts more than
+    /// the far future, by which the block may have expired. For example, a gap from day 1 to day 10 is worth as much as
+    /// a gap from day 10 to day 100.
     pub(crate) fn best_gap(&self, now_ms: i64) -> Window {
         if self.ahead.is_empty() && self.after_usual_ns < u64::MAX {
             return Window {
@@ -81,7 +83,8 @@ mod tests {
 
     const ARRIVAL_MS: i64 = 1_800_000_000_000;
 
-    /// Returns the gap for records that are the given numbers of hours ahead, in hours after their arrival.
+    /// Returns the bounds of the gap in hours after the records' arrival. `ahead` says how many hours ahead each record
+    /// is.
     fn gap_hours(ahead: &[u64], archived_after_hours: i64) -> (u64, u64) {
         let mut times = Times::new(ARRIVAL_MS);
         for hours in ahead {

@@ -1,8 +1,8 @@
-//! The index of a block: sorted pairs of a hash and a row group. It names the row groups that may match. They have to
-//! be read to find out whether they do.
+//! The index of a block: sorted pairs of a hash and a row group. A lookup returns the row groups that may match, which
+//! then have to be read to find the actual matches.
 //!
-//! The first bits of a hash give its bucket, and a table of fixed width says where each bucket is. So a lookup takes two
-//! small reads, and nothing of the index stays in memory.
+//! The first bits of a hash select its bucket, and a table of fixed-width pointers says where each bucket is. So a
+//! lookup takes two small reads, and no part of the index stays in memory.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -28,7 +28,7 @@ const BUCKET_PAIRS: u64 = 512;
 const POINTER_BYTES: usize = 8 + 4 + CHECKSUM_BYTES;
 const MALFORMED_PAGE: &str = "a page of its index is malformed, or its checksum is wrong";
 
-/// A hash, and the number of a row group that has a key with it.
+/// The hash of an index key, and the number of a row group that has this key.
 pub(crate) type Pair = (u32, u32);
 
 /// Returns the index keys of a table and of its texts, possibly with duplicates.
@@ -229,7 +229,7 @@ pub(crate) fn intersect(row_groups: &mut Vec<u32>, others: &[u32]) {
 pub(crate) struct Inherited {
     file: Arc<OpenFile>,
     index: Index,
-    /// For each old row group, the new one that gets its keys.
+    /// For each old row group, the number of the new row group that inherits its keys.
     pub(crate) new_row_groups: Vec<Option<u32>>,
     next_bucket: u32,
     pairs: VecDeque<Pair>,

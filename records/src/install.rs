@@ -28,7 +28,7 @@ pub struct Install {
     number: u64,
     has_begun: bool,
     writing: Option<(FileId, NewFile)>,
-    /// The files that this install has written, and so verified.
+    /// The files that this install has written itself. They were verified as they arrived.
     arrived: HashSet<FileId>,
     manifest: Vec<u8>,
 }

@@ -1,14 +1,14 @@
-//! Answers when records arrived, for the code that processes them in log order.
+//! Reports when records arrived, for the code that processes them in log order.
 
 use crate::scan::Scanner;
 use crate::store::Store;
 
 impl Scanner {
-    /// Returns the end index of a batch of about `max_records` records that begins after `after_index`. If fewer
-    /// records have arrived, returns the applied index.
+    /// Returns the index of the last entry of a batch that begins after `after_index` and has about `max_records`
+    /// records. The batch has at least one entry with records. If fewer than `max_records` records have arrived,
+    /// returns the applied index instead.
     ///
-    /// Otherwise the batch has at least one entry with records. Flushed entries are counted in steps of about a row
-    /// group.
+    /// Flushed entries are counted in steps of about a row group.
     pub fn arrivals(&self, after_index: u64, max_records: usize) -> u64 {
         let intervals = self.view.intervals();
         let mut records = 0;
@@ -51,7 +51,8 @@ impl Store {
             .any(|interval| interval.last_index > through_index);
         let last = earlier().last().filter(|_| has_later);
         let end_ms = last.map_or(now_ms, |last| last.last_ms.min(now_ms));
-        // Records that a wrong clock has stamped in the future count as done, or they would wait until that time.
+        // Records that a wrong clock has stamped in the future count as having waited long enough. Otherwise they would
+        // have to wait until that future time.
         let waited = earlier().take_while(|interval| {
             interval.last_ms < end_ms.saturating_sub(wait_ms) || interval.last_ms > log_ms
         });

@@ -2,7 +2,8 @@
 
 use crate::keys::{HASH_BITS, Lookup};
 
-/// With this many bits per key, of which two are set, the false positive rate is at most one in twenty.
+/// The minimum number of bits per key. Each key sets two bits, which gives a false positive rate of at most one in
+/// twenty.
 const MIN_BITS_PER_KEY: usize = 8;
 
 pub(crate) struct KeyFilter(Box<[u64]>);
@@ -25,7 +26,7 @@ impl KeyFilter {
         (key as usize & (self.0.len() - 1), bit(1) | bit(2))
     }
 
-    /// False only if the keys don't satisfy the lookup.
+    /// Whether the part's keys may satisfy the lookup. Only `false` is certain.
     pub(crate) fn may_have(&self, lookup: &Lookup) -> bool {
         match lookup {
             Lookup::Key(key) => {

@@ -16,8 +16,8 @@ pub enum Lookup {
     All(Vec<Lookup>),
     /// One of these holds.
     Any(Vec<Lookup>),
-    /// The inner lookup holds, and a text has an id of at least this many bytes. Only archived blocks know their
-    /// longest id.
+    /// The inner lookup holds, and some text has an id of at least this many bytes. The length is checked only for
+    /// archived blocks, because only they record the length of their longest id.
     Id(usize, Box<Lookup>),
 }
 
@@ -52,7 +52,7 @@ impl FieldKeys {
     /// integers are hashed as floats.
     #[inline]
     pub fn value(self, value: ValueRef<'_>) -> Option<u32> {
-        // The addition turns -0 into 0.
+        // Adding 0.0 turns -0 into 0, so that both get the same key.
         let number = |number: f64| short(xxh3_64_with_seed(&(number + 0.0).to_le_bytes(), self.0 ^ 1));
         Some(match value {
             ValueRef::Text(text) => self.text(text.as_bytes()),

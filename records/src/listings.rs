@@ -166,7 +166,7 @@ impl Reader {
         if fields == [service()] && matches!(filter, Filter::All(filters) if filters.is_empty()) {
             return self.services(window, limit);
         }
-        // The index then skips the row groups that have none of the fields.
+        // Add a condition that one of the fields exists, so that the index skips the row groups that have none of them.
         let exists = fields
             .iter()
             .map(|field| Filter::Test(field.clone(), Test::Exists));
@@ -177,7 +177,8 @@ impl Reader {
         })
     }
 
-    /// The results that `add` finds in the matching rows of tables, and whether the limit or `stop` ended the list early.
+    /// Returns the results that `add` finds in the matching rows of each table, and whether the limit or `stop` ended
+    /// the list early.
     pub fn list<T>(
         &self,
         filter: &Filter,
@@ -233,7 +234,8 @@ impl Reader {
                 add(number, holding, &mut found)?;
             }
         }
-        // The services of archived blocks are not in memory.
+        // The services of archived blocks are not kept in memory, so fetch the full summaries of these blocks in
+        // batches.
         for numbers in archived.chunks(MAX_BLOCKS_AT_ONCE) {
             if self.has_ended(&mut found) {
                 break;

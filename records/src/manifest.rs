@@ -41,7 +41,7 @@ impl Progress {
 #[derive(Clone)]
 pub(crate) struct Listed {
     pub(crate) block: Arc<Block>,
-    /// The records of all deletions before this log index are erased from the block.
+    /// The block no longer contains any record that was deleted by an entry before this log index.
     pub(crate) purged_before: u64,
 }
 
@@ -50,7 +50,7 @@ impl Listed {
         deletion.may_hide_in(&self.block, self.purged_before)
     }
 
-    /// Whether all of its records have expired, or are read from the archive.
+    /// Whether all records of the block have expired, or are now read from the archive.
     pub(crate) fn is_expired(&self, masks: &Masks) -> bool {
         masks.hides_block(&self.block, masks.first_local())
     }

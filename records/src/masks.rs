@@ -1,4 +1,5 @@
-//! Retention watermarks, deletions and the archive, which hide records until compaction has erased them.
+//! The *masks* of a store: retention watermarks, deletions and the state of the archive. Masks hide local records until
+//! compaction has erased them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,8 +24,8 @@ pub(crate) struct Deletion {
 }
 
 impl Deletion {
-    /// Whether the deletion may hide some of the records in `extent`. Deletions before the index `purged_before` were
-    /// already erased from them.
+    /// Whether the deletion may hide some of the records in `extent`. A deletion before the index `purged_before` hides
+    /// none, because its records were already erased.
     pub(crate) fn may_hide(&self, tenant: &str, extent: &Extent, purged_before: u64) -> bool {
         self.index >= purged_before
             && self.index > extent.index.min
@@ -143,7 +144,7 @@ impl Mask<'_> {
         self.first_index.is_none() && self.deletions.is_empty()
     }
 
-    /// Leaves out the watermark.
+    /// Returns this mask without its watermark.
     pub(crate) fn only_deletions(self) -> Self {
         Mask {
             first_index: None,

@@ -11,7 +11,7 @@ use zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, Saf
 pub(crate) const CHECKSUM_BYTES: usize = 4;
 /// The size of a header: four letters, the version and the signal.
 pub(crate) const HEADER_BYTES: usize = 6;
-/// Files are verified and sent in pieces of this size.
+/// The size of the chunks in which files are verified and sent.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 /// The size of the chunks that hold the index of a small block. Each such chunk is a frame in the object store, and a
 /// lookup reads two of them.
@@ -19,7 +19,7 @@ const SMALL_CHUNK_BYTES: u64 = 8 << 10;
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 pub(crate) const ZSTD_LEVEL: i32 = 1;
-/// No page is larger when it is unpacked.
+/// The maximum size of an unpacked page.
 const MAX_UNPACKED_BYTES: usize = 1 << 30;
 
 /// Appends the checksum.
@@ -35,11 +35,12 @@ pub(crate) fn unseal(bytes: &[u8]) -> Option<&[u8]> {
     (!content.is_empty() && crc32c::crc32c(content) == u32::from_le_bytes(*checksum)).then_some(content)
 }
 
-/// Bytes whose statistics change at some offsets, where zstd should begin a new entropy code.
+/// Bytes that consist of sections with different byte frequencies. zstd should begin a new entropy code for each
+/// section.
 #[derive(Default)]
 pub(crate) struct Sections {
     pub(crate) bytes: Vec<u8>,
-    /// Where the sections after the first begin.
+    /// The offset at which each section begins, except the first section.
     pub(crate) starts: Vec<usize>,
 }
 
@@ -67,7 +68,8 @@ impl Packer {
         for (end, directive) in ends.chain([(plain.len(), ZSTD_e_end)]) {
             let mut section = InBuffer::around(&plain[std::mem::replace(&mut start, end)..end]);
             if self.context.compress_stream2(&mut out, &mut section, directive)? > 0 {
-                // The output buffer is full, so compression would only make the page larger.
+                // The output buffer is full, so compression would not shrink the page. Returning the plain length makes
+                // the caller store the page uncompressed.
                 return Ok(plain.len());
             }
         }
@@ -128,7 +130,7 @@ pub(crate) fn unpack(page: Vec<u8>) -> Option<Bytes> {
     }
 }
 
-/// Takes all that is left.
+/// Consumes and returns all remaining bytes.
 #[inline]
 pub fn rest<'a>(reader: &mut Reader<'a>) -> &'a [u8] {
     reader.take(reader.remaining()).unwrap_or_default()
@@ -186,7 +188,7 @@ pub(crate) struct Chunking {
 }
 
 impl Chunking {
-    /// Where the chunk that begins at an offset ends.
+    /// Returns the end of the chunk that begins at `offset`.
     pub(crate) fn end_of(self, offset: u64) -> u64 {
         let end = if offset < self.small_from {
             self.small_from.min(offset + CHUNK_BYTES as u64)

@@ -23,7 +23,7 @@ use crate::values::walk_attribute;
 
 const MESSAGE: &[u8; 4] = b"QRSP";
 const PART: &[u8; 4] = b"QRPT";
-/// Snappy can't shrink anything by a greater factor.
+/// An upper bound on snappy's compression ratio.
 const MAX_RATIO: usize = 32;
 /// The key filter of a part takes at most the part's packed size divided by this number.
 const PACKED_PER_KEY_BYTE: usize = 3;
@@ -57,8 +57,8 @@ pub fn decode_message(signal: &'static Signal, bytes: &[u8]) -> Result<Table> {
     Table::in_memory(signal, &list, Some(Arrival::default()))
 }
 
-/// Encodes a table for [`Command::Write`](crate::Command::Write). Equal input gives equal bytes, which are stored once.
-/// Parts with different values of `salt` never count as duplicates.
+/// Encodes a table for [`Command::Write`](crate::Command::Write). Equal input gives equal bytes, so the store
+/// recognizes a repeated part and stores it only once. Parts with different values of `salt` never count as duplicates.
 pub fn encode_part(tenant: &str, table: TableBuilder, salt: u64) -> Bytes {
     let mut out = table.signal.header(PART);
     let table = table.finish().inline();
@@ -78,7 +78,8 @@ pub fn tenant_of_part<'a>(signal: &Signal, bytes: &'a [u8]) -> Option<&'a str> {
     sections(signal, bytes).map(|(_, tenant, _)| tenant)
 }
 
-/// The latest time that the sender has given a record of an encoded part, in nanoseconds; `None` if it is malformed.
+/// Returns the latest timestamp that the sender has given to any record of an encoded part, in nanoseconds. Returns
+/// `None` if the part is malformed.
 pub fn latest_time_of_part(signal: &'static Signal, bytes: &[u8]) -> Option<u64> {
     let (_, _, packed) = sections(signal, bytes)?;
     let table = Table::in_memory(signal, &unpack(packed)?, Some(Arrival::default())).ok()?;
@@ -99,9 +100,9 @@ pub struct Part {
     pub(crate) services: Services,
     /// The `short_key` of each run, sorted.
     pub(crate) short_keys: Box<[u32]>,
-    /// A Bloom filter of the part's index keys. Only parts with texts get one, because searching those takes much
-    /// longer than unpacking them. The first search builds it, since most parts are flushed without ever being
-    /// searched.
+    /// A Bloom filter of the part's index keys. Only parts with texts get a filter, because searching texts takes much
+    /// longer than unpacking them. The filter is built by the first search, since most parts are flushed without ever
+    /// being searched.
     keys: OnceLock<KeyFilter>,
     /// The approximate memory that a flush needs for the part, besides [`Part::memory_bytes`].
     pub(crate) decoded_bytes: u64,
@@ -156,7 +157,7 @@ impl Part {
         Table::in_memory(self.signal, &list, Some(self.arrival))
     }
 
-    /// Returns false only if the part lacks the index keys of a lookup.
+    /// Whether the part's index keys may satisfy a lookup. Only `false` is certain.
     pub(crate) fn may_have(&self, lookup: &Lookup) -> Result<bool> {
         if !self.signal.has_text || lookup.is_always_true() {
             return Ok(true);

@@ -16,7 +16,7 @@ use crate::index::intersect;
 use crate::keys::Lookup;
 use crate::scan::{Scanner, Source};
 
-/// At most this many blocks are open for one step.
+/// The maximum number of blocks that one step opens at once.
 pub(crate) const MAX_BLOCKS_AT_ONCE: usize = 256;
 /// The initial and the maximum size of a read-ahead of row groups. The size starts small and doubles each time, so a
 /// read that ends early wastes little.
@@ -123,7 +123,7 @@ impl Scanner {
     }
 
     /// Returns for each block in `numbers` the row groups that satisfy a lookup. `numbers` must list archived blocks
-    /// first. Afterwards, the directories of archived blocks with such row groups are in the cache.
+    /// first. If an archived block has such row groups, its directory is also fetched into the cache.
     pub(crate) fn look_up(&self, numbers: &[usize], lookup: &Lookup) -> Result<Vec<Vec<u32>>> {
         let (archived, local) =
             numbers.split_at(numbers.partition_point(|number| self.view.is_archived(*number)));

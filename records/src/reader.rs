@@ -17,9 +17,9 @@ use crate::scan::{Scanner, Source};
 
 /// Reading the run keys of a row group costs about as much as this many lookups in an index.
 const LOOKUPS_PER_ROW_GROUP: usize = 8;
-/// The budget, in lookups, for searching blocks outside of the requested times, nearest first. It is enough for a read
-/// of a few runs to find all their records, however long the runs last. It also keeps reads from slowing down as the
-/// store grows.
+/// The budget, in index lookups, for searching blocks outside of the requested times, nearest first. The budget is
+/// large enough for a read of a few runs to find all their records, however long the runs last. Having a budget keeps
+/// reads from slowing down as the store grows.
 const MAX_FAR_LOOKUPS: usize = 4_096;
 /// Opening a block costs about as much as this many lookups.
 const LOOKUPS_PER_BLOCK: usize = 8;
@@ -54,8 +54,8 @@ impl Reader {
         }
     }
 
-    /// Makes the reader call `reserve` after each part or row group, with about how many bytes it holds. If that
-    /// returns false, the read ends as if it were stopped.
+    /// Makes the reader call `reserve` after each part or row group, with the approximate number of bytes that the read
+    /// holds in memory. If `reserve` returns false, the read ends as if it were stopped.
     #[must_use]
     pub fn reserving(self, reserve: impl Fn(u64) -> bool + Send + Sync + 'static) -> Reader {
         Reader {
@@ -88,13 +88,14 @@ impl Reader {
         self.has_skipped_archive.load(Relaxed)
     }
 
-    /// Returns a function that says whether the read has to stop. Once it returns true, it always does.
+    /// Returns a function that says whether the read has to stop. Once that function has returned true, it keeps
+    /// returning true.
     pub fn stop(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         self.stop.clone()
     }
 
-    /// Reports how much memory the caller has allocated for the records so far. It is reserved together with the
-    /// reader's own memory.
+    /// Reports how much memory the caller has allocated for the records so far. The reader reserves this amount in
+    /// addition to its own memory.
     pub fn note_held(&self, bytes: usize) {
         self.callers_bytes.store(bytes, Relaxed);
     }
@@ -105,8 +106,8 @@ impl Reader {
         (self.stop)() || !(self.reserve)((bytes + self.scanner.cached_bytes()) as u64)
     }
 
-    /// The parts and row groups that may have some of the runs, oldest first. Records that lie wholly outside of `around`
-    /// may be missing.
+    /// Returns the parts and row groups that may have records with any of the run keys in `keys`, oldest first. Records
+    /// that lie wholly outside of `around` may be missing.
     pub fn sources_of_runs(&self, keys: &[u128], around: Window) -> Result<Vec<Source>> {
         let mut sources = self.archived_sources_of_runs(keys, around)?;
         sources.extend(self.local_sources_of_runs(keys, around)?);
@@ -125,8 +126,9 @@ impl Reader {
         self.archived_blocks(window).next().is_some()
     }
 
-    /// The archived row groups that may have some of the runs, oldest first. Blocks outside of `around` are never
-    /// searched, so a read of times that are not archived makes no request to the object store.
+    /// Returns the archived row groups that may have records with any of the run keys in `keys`, oldest first. Blocks
+    /// outside of `around` are never searched, so a read of times that are not archived makes no request to the object
+    /// store.
     pub fn archived_sources_of_runs(&self, keys: &[u128], around: Window) -> Result<Vec<Source>> {
         let scanner = &self.scanner;
         let tenant = &self.tenant;

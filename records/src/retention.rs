@@ -15,8 +15,8 @@ impl Store {
         let view = self.view();
         let index = view
             .intervals()
-            // With a wrong clock, an interval can have a timestamp in the future. It is still older than the intervals
-            // after it, and must not hold them back.
+            // A wrong clock can give an interval a timestamp in the future. Such an interval is still older than the
+            // intervals after it, so don't stop at it, or they would not expire.
             .take_while(|interval| interval.last_ms < before_ms || interval.last_ms > now_ms)
             .filter(|interval| interval.last_ms < before_ms)
             .last()?
@@ -30,8 +30,8 @@ impl Store {
         hides.then_some(index)
     }
 
-    /// Whether a flush would let compaction drop a block or all of a tenant's records in a block, or erase deleted or
-    /// archived records.
+    /// Whether a flush would let compaction free space: by dropping a block, by dropping all of a tenant's records in a
+    /// block, or by erasing deleted or archived records.
     pub fn awaits_flush(&self) -> bool {
         let view = self.view();
         let applied = &view.masks;

@@ -15,9 +15,9 @@ use crate::store::Store;
 use crate::table::Table;
 use crate::writer::{BlockWriter, sorted_rows};
 
-/// The maximum number of index pairs that a rewrite computes afresh, which take 32 MiB. A row group that loses records
-/// gets fresh keys until this limit is reached. Later row groups inherit their old keys, including those of the erased
-/// records. Such a key is only a hash of 24 bits.
+/// The maximum number of index pairs that a rewrite recomputes. This many pairs take 32 MiB. Until the limit is
+/// reached, the keys of a row group that loses records are recomputed. Later row groups inherit their old keys,
+/// including those of the erased records. Such a key is only a hash of 24 bits.
 const MAX_NEW_PAIRS: usize = 4 << 20;
 
 /// A block that is being rewritten.
@@ -51,7 +51,7 @@ pub(crate) struct Rewriter<'a> {
 }
 
 impl Rewriter<'_> {
-    /// Finds the hidden records of a local block. Those of entries before `first_index` count as hidden.
+    /// Opens a local block, and finds its hidden records. Records of entries before `first_index` count as hidden.
     pub(crate) fn open(&self, block: &Arc<Block>, purged_before: u64, first_index: u64) -> Result<Input> {
         let signal = self.store.signal();
         let masks = self.masks;
@@ -158,8 +158,8 @@ impl Rewriter<'_> {
         writer.finish(intervals, inherited, self.stop)
     }
 
-    /// Merges the row groups in `group` into at most one. Returns the number of the new row group if it has to inherit
-    /// their index keys.
+    /// Merges the row groups in `group` into one, or into none if no record is left. Returns the number of the new row
+    /// group if it has to inherit the index keys of the old ones.
     fn write_row_group(
         &self,
         writer: &mut BlockWriter,

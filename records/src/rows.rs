@@ -41,7 +41,7 @@ pub struct Numbers {
 pub struct Rows<'a> {
     /// The table.
     pub table: &'a Table,
-    /// `run_keys` and `cell_starts` begin with this row.
+    /// The row that the first elements of `run_keys` and `cell_starts` belong to.
     first_row: usize,
     run_keys: Vec<u128>,
     /// The columns of ids.
@@ -57,7 +57,7 @@ pub struct Rows<'a> {
     pub(crate) attributes: Vec<(&'a str, &'a Dictionary)>,
     /// The attribute and the code of all values, row by row.
     cells: Vec<(u32, u32)>,
-    /// Where the cells of each row begin, and where the last ones end.
+    /// The offset in `cells` at which each row begins, followed by the end of the last row.
     cell_starts: Vec<usize>,
 }
 
@@ -145,7 +145,7 @@ impl<'a> Rows<'a> {
         Ok((columns + self.table.rows * ROW_BYTES + contents.sum::<usize>() + variables) as u64)
     }
 
-    /// The numbers of a row.
+    /// Returns the run key, the start and the duration of a row.
     #[inline]
     pub fn numbers(&self, row: usize) -> Numbers {
         Numbers {

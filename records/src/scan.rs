@@ -26,9 +26,9 @@ use crate::select::{Selection, keep_matching, keep_window, selected};
 use crate::signal::Signal;
 use crate::table::Table;
 
-/// A read keeps this many files open, with their directories.
+/// The maximum number of blocks that a read keeps open, together with their directories of row groups.
 const CACHED_BLOCKS: usize = 24;
-/// A read keeps this many parts and row groups, with the columns that it has decoded.
+/// The maximum number of parts and row groups that a read caches, together with their decoded columns.
 const CACHED_TABLES: usize = 8;
 
 /// The approximate factor by which a table grows in memory, because codes and numbers are wider once they are decoded.
@@ -49,7 +49,7 @@ pub(crate) struct View {
 #[derive(Clone, Copy)]
 pub(crate) struct Viewed<'a> {
     pub(crate) block: &'a Arc<Block>,
-    /// The records of all deletions before this log index are erased from the block.
+    /// The block no longer contains any record that was deleted by an entry before this log index.
     pub(crate) purged_before: u64,
     /// The block's records of entries before this index are hidden.
     pub(crate) first_index: u64,
@@ -171,16 +171,16 @@ impl Source {
     }
 }
 
-/// Run keys, in a form that rules out parts without unpacking them.
+/// A set of short hashes of run keys. It can rule out a part without unpacking it.
 pub struct RunKeys(HashSet<u32>);
 
 impl RunKeys {
-    /// A set of these keys.
+    /// Creates a set from these run keys.
     pub fn new(keys: impl Iterator<Item = u128>) -> RunKeys {
         RunKeys(keys.map(short_key).collect())
     }
 
-    /// False only if `source` has no run with one of the keys.
+    /// Whether `source` may have a run with one of the keys. Only `false` is certain.
     pub fn may_be_in(&self, source: &Source) -> bool {
         match source {
             Source::Part(part) => part.short_keys.iter().any(|key| self.0.contains(key)),
@@ -215,7 +215,8 @@ pub struct Scanner {
     pub(crate) requested: RefCell<HashSet<(usize, u64)>>,
     /// How many bytes the next request to the archive may ask for.
     pub(crate) ahead_bytes: Cell<usize>,
-    /// The offsets of the row groups of a block that have the keys of a lookup.
+    /// A cache of index lookups. For a block and a lookup, it has the offsets of the row groups that satisfy the
+    /// lookup.
     pub(crate) looked_up: Cache<(usize, Lookup), Vec<u64>>,
     blocks: Cache<usize, OpenBlock>,
     /// The cached tables, keyed by block, offset and uncompressed size. A part has no block, and uses its address as
@@ -242,7 +243,7 @@ impl Scanner {
         self.blocks.get(number, CACHED_BLOCKS, open)
     }
 
-    /// The blocks with records of a tenant that have not expired, oldest first.
+    /// Returns the blocks that have unexpired records of a tenant, oldest first.
     pub(crate) fn holdings(&self, tenant: &str) -> impl Iterator<Item = (usize, &Holding)> {
         self.view
             .blocks()
@@ -257,7 +258,7 @@ impl Scanner {
             })
     }
 
-    /// The parts of a tenant that have not expired, oldest first.
+    /// Returns the unexpired parts of a tenant, oldest first.
     pub(crate) fn parts(&self, tenant: &str) -> impl Iterator<Item = &Arc<Part>> {
         let first_index = self.view.masks.first_visible(tenant);
         self.view
@@ -265,8 +266,8 @@ impl Scanner {
             .filter(move |part| *part.tenant == *tenant && part.arrival.index >= first_index)
     }
 
-    /// Visits the parts and row groups of all tenants that `wanted` chooses, oldest first. `wanted` is also called with
-    /// the extents of whole blocks.
+    /// Visits the parts and row groups whose extents `wanted` accepts, oldest first and for all tenants. `wanted` is
+    /// also called with the extents of whole blocks.
     pub fn each_source(
         &self,
         wanted: impl Fn(&Extent) -> bool,

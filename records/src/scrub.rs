@@ -12,10 +12,10 @@ use crate::store::Store;
 
 /// The progress of a store's scrub. It pins no files, because a scrub may pause for hours.
 pub struct Scrub {
-    /// The files that are left. The last one is being read.
+    /// The files that remain to be checked. The last file in the list is the one being read.
     files: Vec<FileId>,
     progress: ReadProgress,
-    /// How often damage had been noted when the scrub began.
+    /// The number of times that damage had been recorded when the scrub began.
     earlier_findings: u64,
 }
 
@@ -49,7 +49,8 @@ impl Store {
         let Some(&id) = scrub.files.last() else {
             let checked = decode_manifest(self.signal(), &self.directory.path);
             checked.inspect_err(|error| self.directory.note(error))?;
-            // Damage that a reader has found during the scrub may be in a file that the scrub had already passed.
+            // Clear the recorded damage, unless a reader has found damage during the scrub. That damage may be in a
+            // file that the scrub had already checked.
             self.directory
                 .damage
                 .clear_unless_noted_since(scrub.earlier_findings);
@@ -57,7 +58,8 @@ impl Store {
         };
         let manifest = self.state.lock().manifest.clone();
         let mut bytes = 0;
-        // A file that was replaced meanwhile is skipped, because its successor has just been written.
+        // Skip a file that was replaced since the scrub began. Its replacement has just been written, and needs no
+        // check yet.
         if let Some(file) = manifest.files().find(|file| file.id == id) {
             let mut chunks = file.open()?.chunks();
             chunks.progress = std::mem::take(&mut scrub.progress);
@@ -73,13 +75,13 @@ impl Store {
     }
 }
 
-/// The manifest on disk. `None` in a directory that has no files yet.
+/// Reads the manifest from disk. Returns `None` if the directory has no files yet.
 fn read_manifest(signal: &Signal, dir: &Path) -> Result<Option<Decoded>> {
     let decode = |bytes: Vec<u8>| Decoded::new(signal, &bytes, files::manifest_path(dir).display());
     files::read_manifest(dir)?.map(decode).transpose()
 }
 
-/// The manifest of an open store, which always has one.
+/// Reads the manifest of an open store, for which a missing manifest is an error.
 fn decode_manifest(signal: &Signal, dir: &Path) -> Result<Decoded> {
     let missing = || StoreError::damaged(files::manifest_path(dir).display(), "it is missing");
     read_manifest(signal, dir)?.ok_or_else(missing)

@@ -160,8 +160,8 @@ pub(crate) fn is_id(table: &Table, number: usize) -> impl Fn(u64) -> bool + use<
     move |id| id != 0 || !is_optional
 }
 
-/// Returns a predicate that applies `test` to an id. For equality, only the one id that can pass is converted to
-/// digits.
+/// Returns a predicate that applies `test` to an id. In a test for equality only one id can pass, so the other ids are
+/// not converted to digits.
 fn id_test(test: &Test) -> impl Fn(&u64) -> bool {
     let only = match test {
         Test::Compare(Comparison::Equal, Value::Text(digits)) => u64::from_str_radix(digits, 16).ok(),

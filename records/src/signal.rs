@@ -27,8 +27,8 @@ pub struct Signal {
     /// Whether each record has a text, in which the index finds any substring.
     pub has_text: bool,
     /// Whether reads show equal records only once. If so, a deletion clears its tenant's fingerprints, so that the same
-    /// parts can be sent again. Other signals keep the fingerprints, because a part that is sent again would show its
-    /// undeleted records twice.
+    /// parts can be sent again. If not, the fingerprints are kept. Otherwise, sending a part again would duplicate
+    /// those of its records that were not deleted.
     pub hides_copies: bool,
     /// The order of the runs in a block. The records within a run are ordered by their start, and then by their
     /// arrival.
@@ -44,15 +44,15 @@ pub struct Signal {
 pub enum IdColumn {
     /// The ids are random.
     Random,
-    /// Each id is 0 for none, or usually refers to another record of the same run by its id in the first column, which
-    /// is [`Self::Random`].
+    /// Each id refers to another record, or is 0 for no reference. The referenced record is usually in the same run,
+    /// and is identified by its id in the first id column, which is [`Self::Random`].
     Reference,
 }
 
 /// How the runs of a block are sorted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// By their first start, which suits many short runs.
+    /// By the start time of their first record. This suits many short runs.
     Start,
     /// By their key, which suits runs that never end.
     RunKey,
@@ -77,7 +77,8 @@ pub trait Items: Sync {
         FieldKeys::of(field).put(value, keys);
     }
 
-    /// The keys that [`Items::put_keys`] adds for every value that passes a test.
+    /// Returns a condition on index keys. For every value that passes `test`, the keys that [`Items::put_keys`] adds
+    /// satisfy the condition.
     fn lookup(&self, field: FieldRef<'_>, test: &Test) -> Lookup {
         FieldKeys::of(field).lookup(test)
     }

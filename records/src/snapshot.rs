@@ -59,7 +59,7 @@ pub struct Snapshot {
     kept: Vec<u8>,
     /// The files that have not been completely sent yet.
     files: VecDeque<Arc<Pinned>>,
-    /// Where the small chunks of each block begin.
+    /// For each block, the offset in its file from which the chunks are small.
     small_from: HashMap<FileId, u64>,
     /// The reader of the first file in `files`.
     reading: Option<Chunks>,
@@ -70,7 +70,7 @@ pub struct Snapshot {
 }
 
 impl Store {
-    /// The durable state. It fails if no entry is durable.
+    /// Returns a snapshot of the durable state. Fails if no entry is durable yet.
     pub fn snapshot(&self) -> Result<Snapshot, StoreError> {
         let manifest = self.state.lock().manifest.clone();
         let position = manifest.progress.position;
@@ -143,7 +143,8 @@ impl Snapshot {
         }
     }
 
-    /// The next chunk, of at most about 1 MiB. `None` at the end. It fails while the store [is damaged](Store::damage).
+    /// Returns the next chunk, which has at most about 1 MiB, or `None` at the end. Fails while the store [is
+    /// damaged](Store::damage).
     pub fn next_chunk(&mut self) -> Result<Option<Bytes>, StoreError> {
         // A damaged store sends no snapshot (SCB-1). This is checked here and not in `Store::snapshot`, because the
         // Raft group also takes a snapshot to purge its log, and an error there would stop the group.

@@ -50,8 +50,8 @@ pub struct Options {
     /// Whether a deletion is remembered, even across restarts, until [`Store::release_deletions`] reports that the Raft
     /// log no longer contains any of the deleted records.
     pub keeps_deletions: bool,
-    /// In the archive, blocks below this size are joined with small neighbours, because a lookup makes requests for
-    /// each block.
+    /// In the archive, blocks below this size are joined with small neighbours, because a lookup makes separate
+    /// requests for each block.
     pub min_archived_bytes: u64,
     /// Where archived blocks are read.
     pub archive: Arc<dyn Archive>,
@@ -92,7 +92,7 @@ pub struct Stats {
     pub plain_head_bytes: u64,
     /// The size of the files that the manifest names.
     pub disk_bytes: u64,
-    /// The records in the head and on disk, with those that are hidden and not erased yet.
+    /// The number of records in the head and on disk, including those that are hidden but not erased yet.
     pub records: u64,
     /// The number of blocks.
     pub blocks: u64,
@@ -115,7 +115,7 @@ pub(crate) struct State {
     pub(crate) masks: Arc<Masks>,
     pub(crate) fingerprints: Fingerprints,
     pub(crate) manifest: Arc<Manifest>,
-    /// The deletions from this entry on stay in the masks, although they may hide nothing any more.
+    /// The deletions at or after this log index stay in the masks, even if they no longer hide any record.
     pub(crate) kept_from: u64,
     /// The number of installed snapshots. A flush or compaction that began before the last install is discarded.
     pub(crate) installs: u64,
@@ -152,7 +152,8 @@ impl State {
 
 /// The records of one replica.
 ///
-/// Entries are applied, and snapshots installed, by one thread at a time. All other calls may run beside that.
+/// Only one thread at a time may apply entries or install snapshots. All other methods may be called concurrently with
+/// that thread.
 pub struct Store {
     pub(crate) directory: Arc<Directory>,
     pub(crate) options: Options,
@@ -180,7 +181,8 @@ impl Store {
                 decoded.load(|id| directory.pin(id))?
             }
             None => {
-                // Write a manifest at once, so that files without a manifest always mean damage.
+                // Write an empty manifest at once, so that a directory with files but no manifest always indicates
+                // damage.
                 let empty = Manifest::default();
                 directory.write_manifest(&empty.encode(signal), empty.hashes())?;
                 empty
@@ -222,9 +224,9 @@ impl Store {
         self.sort_bytes.load(Ordering::Relaxed)
     }
 
-    /// Says whether the row groups that are written from now on may store the varying strings of their texts in
-    /// dictionaries, which 0.7.0 can't read. A store opens with this off. Replicas may differ in it, because it changes
-    /// neither entries nor checksums.
+    /// Sets whether the row groups that are written from now on may store the varying strings of their texts in
+    /// dictionaries. Version 0.7.0 can't read such row groups. The setting is off when a store is opened. It may differ
+    /// between replicas, because it affects neither entries nor checksums.
     pub fn set_writes_strings(&self, writes_strings: bool) {
         self.writes_strings.store(writes_strings, Ordering::Relaxed);
     }

@@ -18,12 +18,13 @@ use crate::values::small;
 
 /// In a column of references, says that the record has no reference.
 pub(crate) const NO_REFERENCE: i64 = 0;
-/// In a column of references, says that the id is stored separately. Greater numbers give the distance to the row that
-/// has the id.
+/// In a column of references, says that the referenced id is stored separately. A number above this one encodes the
+/// distance to the row that has the referenced id.
 pub(crate) const OTHER_REFERENCE: i64 = 1;
 
 enum Origin {
-    /// All pieces are in the list. A part has one arrival for all its rows.
+    /// The table is in memory, with all pieces inline in its list of columns. For a part, this holds the arrival that
+    /// all rows share.
     Memory(Option<Arrival>),
     /// A file, and the offset of the first page of pieces in it.
     File(Arc<OpenFile>, u64),
@@ -111,7 +112,7 @@ impl Table {
         })
     }
 
-    /// Turns a failure to decode something of this table into an error.
+    /// Returns the decoded value, or an error that reports this table as damaged if `decoded` is `None`.
     pub fn intact<T>(&self, decoded: Option<T>) -> Result<T> {
         decoded.ok_or_else(|| damaged(&self.origin))
     }

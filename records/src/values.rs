@@ -84,7 +84,7 @@ pub(crate) fn value(reader: &mut Reader<'_>, depth: usize) -> Option<Value> {
     })
 }
 
-/// Appends a list of attributes. `depth` is 0 unless it is within a value.
+/// Appends a list of attributes. `depth` is 0 unless the list is nested within a value.
 pub fn put_attributes(out: &mut Vec<u8>, attributes: &[Attribute], depth: usize) {
     put_u64(out, attributes.len() as u64);
     for attribute in attributes {

@@ -1,4 +1,4 @@
-//! The two ends of restoring a tenant's lines: reading them from a store, and finding those that another store lacks.
+//! Supports restoring a tenant's lines: reads them from one store, and finds the lines that another store lacks.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -20,7 +20,8 @@ use crate::batches::{Batches, StreamCache};
 use crate::page::{PageRequest, read_page};
 use crate::signal::{LINES, line_table, stored_filter};
 
-/// The number of lines and of bytes that are read at a time. Each page decodes the row groups that it touches again.
+/// The maximum number of lines, and of bytes, in one page that is read. Pages are large, because a row group is decoded
+/// again for each page that has lines from it.
 const PAGE: (usize, usize) = (100_000, 64 << 20);
 /// The maximum number of time windows that the search for missing lines reads.
 const MAX_WINDOWS: usize = 16;
@@ -29,9 +30,9 @@ const MIN_GAP_NS: u64 = 60_000_000_000;
 /// The maximum number of services in a filter. A longer filter costs more than it saves.
 const MAX_SERVICES: usize = 16;
 
-/// Returns the stream of a row and all its metadata, sorted by name. That includes the stream's metadata, because a
-/// restore doesn't keep them apart. The names are those that queries show, so that a line from an export equals the
-/// stored one.
+/// Returns the stream of a row, and all metadata of the row, sorted by name. The metadata include those of the stream,
+/// because a restore doesn't distinguish the two kinds. The names are spelled as in query results, so that a line from
+/// an export equals the stored line.
 fn whole_line(batch: &LineBatch, row: usize) -> (&Arc<LineStream>, Vec<Label>) {
     let stream = &batch.streams[batch.stream_codes[row] as usize];
     let own = batch
@@ -78,7 +79,8 @@ pub fn unchanged(batch: &LineBatch, visit: &mut dyn FnMut(usize, Entry) -> bool)
     }
 }
 
-/// Converts an entry to a line. Equal streams are shared, so that a table or a request has each only once.
+/// Converts an entry to a line. Equal streams share one `Arc`, so that a table or a request contains each stream only
+/// once.
 fn to_line(entry: Entry, streams: &mut HashMap<Vec<Label>, Arc<LineStream>>) -> Line {
     let new = |labels: &Vec<Label>| Arc::new(LineStream::new(labels.clone(), Vec::new()));
     Line {
@@ -89,9 +91,9 @@ fn to_line(entry: Entry, streams: &mut HashMap<Vec<Label>, Arc<LineStream>>) -> 
     }
 }
 
-/// Visits the lines of a tenant that arrived from `from_ms` on, in the order of their times. Each call of `visit` gets
-/// the lines of one stream and time, and each line has the metadata of its stream as its own. Fails with
-/// [`StoreError::Stopped`] if `visit` returns false.
+/// Visits the lines of a tenant that arrived from `from_ms` on, ordered by timestamp. Each call of `visit` gets the
+/// lines that have the same stream and timestamp. The metadata of a stream are merged into the metadata of each of its
+/// lines. Fails with [`StoreError::Stopped`] if `visit` returns false.
 pub fn visit_tenant(
     store: &Store,
     tenant: &str,
@@ -163,8 +165,9 @@ fn each_entry(
     Ok(())
 }
 
-/// Disjoint windows that contain all these times, without the longest gaps between them. One late line would otherwise make a
-/// request read all lines since then.
+/// Returns disjoint windows that together contain all of `times_ns`, but leave out the longest gaps between these
+/// times. With a single window, one line with an old timestamp would make a request read all lines since that
+/// timestamp.
 fn windows(mut times_ns: Vec<u64>) -> Vec<Window> {
     times_ns.sort_unstable();
     let mut gaps_ns = Vec::from_iter(times_ns.windows(2).map(|pair| pair[1] - pair[0]));

@@ -1,5 +1,5 @@
-//! How a line is stored as a record. Its labels are the resource of its stream, the stream's metadata are the
-//! attributes of its scope, and its own metadata are attributes.
+//! How a line is stored as a record. The line's labels become the resource of the record's stream. The metadata of the
+//! line's stream become the attributes of the scope, and the line's own metadata become the record's attributes.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use quorate_records::{Items, Numbers, Order, Signal, TableBuilder, decode_stream
 /// The field number of a line's text.
 const TEXT: u8 = 2;
 
-/// Lines as a signal.
+/// The signal of log lines.
 pub static LINES: Signal = Signal {
     id: 2,
     records: "lines",
@@ -57,7 +57,7 @@ pub(crate) fn line_stream(item: &[u8]) -> Option<LineStream> {
     ))
 }
 
-/// Lines as the rows of a table.
+/// Builds a table with one row for each line.
 pub fn line_table(lines: &[&Line]) -> TableBuilder {
     let mut table = TableBuilder::new(&LINES);
     for lines in lines.chunk_by(|one, next| Arc::ptr_eq(&one.stream, &next.stream)) {

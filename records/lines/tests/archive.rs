@@ -14,7 +14,7 @@ use crate::replica::{ALL, Replica, TENANT, contains, line, request, texts};
 const DAY_NS: u64 = 86_400_000_000_000;
 
 fn replica(row_group_records: usize) -> (Replica, Arc<MemoryArchive>) {
-    // As in the store.
+    // Frames have the same size as in the real store.
     let archive = MemoryArchive::new(64 << 10);
     let options = Options {
         row_group_records,
@@ -48,7 +48,7 @@ fn id(number: u64) -> String {
     format!("{:032x}", xxhash_rust::xxh3::xxh3_128(&number.to_le_bytes()))
 }
 
-/// One block for each of 30 days.
+/// Writes one block for each of 30 days.
 fn write_days(replica: &Replica, lines_per_day: u64) {
     for day in 0..30 {
         let one = |number: u64| {
@@ -110,7 +110,8 @@ fn pages_followers_and_restores_get_the_same_lines_from_the_archive() {
         (1_199, 0)
     );
 
-    // The newest lines, a follower and a resend of them need no archive.
+    // Reading the newest lines, following new lines and restoring a recent line all work while the archive is
+    // unavailable.
     let mut tail = replica.lines().tail();
     let recent = [line("shop", 30 * DAY_NS, "new")];
     replica.write(&[&recent]);
@@ -147,7 +148,8 @@ fn any_part_of_an_id_is_found_whatever_the_longest_id_of_its_block_is() {
     }
 }
 
-/// The bytes that a search for an id among 30 days reads with a cold cache, and those of the archive.
+/// Searches 30 archived days for an id, with a cold cache. Returns the number of bytes that the search fetches, and the
+/// size of the archive.
 fn cost_of_an_id(lines_per_day: u64) -> (u64, u64) {
     let (replica, archive) = replica(Options::default().row_group_records);
     write_days(&replica, lines_per_day);

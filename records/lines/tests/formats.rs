@@ -1,4 +1,4 @@
-//! The bytes of lines stay as they are, and no damage makes a reader panic.
+//! Tests that the encoding of lines doesn't change, and that no damage makes a reader panic.
 
 use std::path::PathBuf;
 use std::sync::Arc;

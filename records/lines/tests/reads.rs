@@ -11,8 +11,8 @@ use quorate_records::{Command, PartOutcome, StoreError, encode_part};
 
 use crate::replica::{ALL, Replica, TENANT, contains, labels, line, request, texts};
 
-/// Generates entries, which are lists of parts, which list the stream and time of each line. Most lines share both with
-/// other lines.
+/// Generates entries. An entry is a list of parts, and a part is a list with the stream and timestamp of each line.
+/// Most lines have the same stream and timestamp as some other line.
 fn entries() -> impl Strategy<Value = Vec<Vec<Vec<(u8, u64)>>>> {
     let part = prop::collection::vec((0..3u8, 0..4u64), 1..9);
     prop::collection::vec(prop::collection::vec(part, 1..4), 1..7)
@@ -226,7 +226,7 @@ fn a_deletion_hides_at_once_and_is_unerased_until_blocks_and_log_are_clean() {
     let replica = replica.reopen();
     assert_eq!(unerased(&replica), 0);
 
-    // The log may be clean before the blocks are.
+    // The Raft log may be purged of the deleted lines before compaction has erased them from the blocks.
     replica.delete(&contains("18"));
     replica.flush();
     replica.store.release_deletions(4).unwrap();

@@ -1,4 +1,5 @@
-//! Row groups with strings give the same answers as a plain scan, also beside and merged with row groups without.
+//! Tests that row groups with strings give the same answers as a plain scan, even when they are read or merged together
+//! with row groups that have no strings.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -25,7 +26,8 @@ fn text() -> impl Strategy<Value = String> {
     })
 }
 
-/// Which line a search is taken from, where it begins, its length, and whether it ignores case.
+/// Describes a substring to search for: the line that it is taken from, its offset, its length, and whether the search
+/// ignores case.
 type Search = (Index, Index, usize, bool);
 
 fn test_of(all: &[String], (which, from, length, ignores_case): &Search) -> Test {
@@ -130,7 +132,7 @@ fn query(replica: &Replica, stages: &str) -> Vec<Entry> {
     Vec::from_iter(page.unwrap().lines.into_iter().map(|(_, entry)| entry))
 }
 
-/// Returns random letters that no variable can hold.
+/// Returns random letters that can't be mistaken for hexadecimal digits, and so never become a variable.
 fn word(number: u64) -> String {
     let bytes = xxh3_128(&number.to_le_bytes()).to_le_bytes();
     String::from_iter(bytes[..12].iter().map(|byte| char::from(b'g' + byte % 16)))
@@ -193,14 +195,15 @@ fn random_strings_get_no_keys_and_are_still_found() {
     let lines = lines_of(&Vec::from_iter((0..1_000).map(text)));
     let replica = flushed(&lines, 4_096, true);
     assert_eq!(texts(replica.find(&contains(&word(777)))), [text(777)]);
-    // The letters of a line have twelve random bytes, and their keys would take more than twenty.
+    // The random letters of a line carry twelve bytes of entropy. Index keys for them would add more than twenty bytes
+    // per line.
     let disk_bytes = replica.store.stats().disk_bytes;
     assert!(disk_bytes < 14_000, "{disk_bytes}");
 }
 
 #[test]
 fn strings_keep_their_keys_up_to_the_limit() {
-    // Each string is one gram. No two of these grams have the same hash in the count of the index.
+    // Each string is one gram. The grams all have different hashes, so the index counts every one of them.
     let gram = |number: u32| {
         let letter = |digit: u32| char::from(b'g' + (number / 16u32.pow(digit) % 16) as u8);
         String::from_iter([0, 1, 2, 3].map(letter))

@@ -1,4 +1,4 @@
-//! Texts come back as they were, and neither the index nor the templates change what a search finds.
+//! Tests that texts are read back unchanged, and that neither the index nor the templates change what a search finds.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -11,7 +11,7 @@ use quorate_line_store::stored_filter;
 
 use crate::replica::{ALL, Replica, TENANT, contains, line, texts};
 
-/// Pieces that are variables, nearly variables, or next to them.
+/// Pieces of texts: variables, text that almost qualifies as a variable, and characters that surround variables.
 const PIECE: &str = "[0-9]{1,3}|[0-9]{8,40}|[0-9a-f]{3,40}|[0-9A-F]{3,20}|0x[0-9a-f]{0,18}|[a-fx]{1,9}|[a-zA-Z]{1,9}|[-:., ]{1,2}|\
     [0-2][0-9]:[0-6][0-9]:[0-6][0-9]([.,][0-9]{0,11})?|([0-2]?[0-9]{1,2}\\.){3}[0-9]{1,3}|\
     [0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9A-F]{8}(-[0-9A-F]{4}){3}-[0-9A-F]{12}|[äÿ日本\u{0}\u{1f600}\n\"=]{1,4}| | |T|Z";
@@ -68,7 +68,7 @@ proptest! {
         assert_eq!(replica.store.checksum().unwrap(), checksum);
     }
 
-    /// Long columns have planes of their own, dictionaries, differences and predictions.
+    /// The columns are long enough to use every encoding: separate planes, dictionaries, differences and predictions.
     #[test]
     fn columns_of_any_distribution_come_back(count in 1..3_000u64, kinds in 1..2_000u64, step in any::<u64>(), shift in 0..64u32) {
         let numbered = |number: u64| {
@@ -89,7 +89,7 @@ proptest! {
     }
 }
 
-/// The parts and row groups that a scan reads.
+/// Returns the number of parts and row groups that a scan with `filter` reads.
 pub(crate) fn tables_read(replica: &Replica, filter: &LineFilter) -> usize {
     let polls = Arc::new(AtomicUsize::new(0));
     let counted = polls.clone();
@@ -121,7 +121,8 @@ fn ids_words_and_their_substrings_are_found_without_reading_other_tables() {
         "=1234567890",
         "据库",
     ];
-    // The filters of the head are smaller than the index, and so less exact.
+    // The first round searches the head and the second a block. The Bloom filters of the head are less exact than the
+    // index of a block, so the first round may read more tables.
     for most in [25, 2] {
         for part in parts {
             assert_eq!(texts(replica.find(&contains(part))), all[777..778], "{part}");

@@ -19,13 +19,13 @@ use crate::store::Spans;
 /// A callback that takes a tenant and spans of one of its traces, each with its arrival.
 pub type VisitTrace<'a> = dyn FnMut(&str, &[(Arrival, Span)]) + 'a;
 
-/// What is read of a tenant's spans.
+/// Specifies which fields of a tenant's spans are read.
 #[derive(Debug, Clone, Copy)]
 pub enum SpanProjection<'a> {
     /// The spans are skipped.
     Nothing,
     /// The spans and their resources have only the attributes with these keys, and no scope, events, links, trace state
-    /// or status message. That keeps them small, whatever was stored.
+    /// or status message. This keeps the decoded spans small, however large the stored spans are.
     Attributes(&'a [&'a str]),
     /// The spans are read in full.
     Everything,
@@ -47,7 +47,7 @@ pub struct Arrivals {
 }
 
 impl Arrivals {
-    /// The spans of the entries after `after_index` through `through_index`.
+    /// Selects the spans of the entries whose index is above `after_index` and at most `through_index`.
     pub fn new(after_index: u64, through_index: u64, lookback_ms: i64) -> Arrivals {
         Arrivals {
             after_index,

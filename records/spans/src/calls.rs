@@ -1,5 +1,6 @@
-//! Finds the calls that no span answers, for the service graph. Calls and answers are paired by their columns, so only
-//! unanswered calls are decoded.
+//! Finds the unanswered calls for the service graph, which are client and producer spans without a matching server or
+//! consumer span. Calls and answers are paired by reading single columns, so only unanswered calls are decoded into
+//! spans.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,8 @@ pub struct Calls<'a> {
     pub answers_through_index: u64,
     /// An answer arrives at most this long before or after its call.
     pub pairing_ms: i64,
-    /// A call that arrives again within this time is a copy. Must not be less than `pairing_ms`.
+    /// A call that arrives again within this time counts as a copy of the first one. This time must not be less than
+    /// `pairing_ms`.
     pub copies_ms: i64,
 }
 
@@ -103,7 +105,8 @@ fn kind_of(kinds: &Dictionary, row: usize) -> Option<Kind> {
     Kind::from_number((*kinds.of_row(row).first()?).into())
 }
 
-/// Visits the row, the ids and the arrival of each call in a table, once for each of the keys that it has.
+/// Visits the row, the ids and the arrival of each call in a table. A call is visited once for each of the attribute
+/// keys in `Calls::keys` that it has.
 fn each_call(
     table: &Table,
     calls: Calls<'_>,

@@ -13,8 +13,8 @@ use quorate_sorting::Order as _;
 
 use crate::fields::{SPAN_IDS, property};
 
-/// Once this many traces and spans are tracked, the ones that the scan has passed are forgotten. The next threshold is
-/// twice the number that remain, but at least this number.
+/// Once this many traces and spans are tracked, those that lie before the scan's current position are forgotten. The
+/// next cleanup happens at twice the number that remain, or at this number if it is higher.
 const MIN_FORGOTTEN: usize = 4_096;
 
 /// The trace, start, id and kind of a span.
@@ -32,10 +32,10 @@ pub(crate) struct Copies<'a> {
     reader: &'a Reader,
     /// The parts and row groups of the scan, oldest first.
     sources: &'a [Source],
-    /// The indexes of the sources that are still to be read, by descending first start.
+    /// The indexes of the sources that are still to be read, sorted in descending order of their earliest start time.
     unread: Vec<usize>,
-    /// For each trace, the last start in the sources that have it, and the one source and run that hold its spans. The
-    /// source and run are `None` once the trace's spans are in `finals`.
+    /// Two values for each trace: the latest start time in the sources that contain the trace, and the source and run
+    /// that hold all of its spans. The second value is `None` once the trace's spans have been added to `finals`.
     traces: HashMap<u128, (u64, Option<(u32, u32)>)>,
     finals: HashMap<Key, Row>,
     /// The rows that are superseded by another copy, by source.
@@ -167,7 +167,8 @@ impl<'a> Copies<'a> {
 
 /// Whether two rows of a run that is sorted by start have the same start and id.
 fn has_copies(table: &Table, rows: &Range<usize>) -> Result<bool> {
-    /// If more rows than this have the same start, they are left to the hash table.
+    /// The maximum number of rows with the same start that are compared pairwise. If there are more, the run is assumed
+    /// to have copies, and the hash table finds out whether it does.
     const MAX_COMPARED: usize = 32;
     let mut first = rows.start;
     for same in table.starts()?[rows.clone()].chunk_by(|one, next| one == next) {

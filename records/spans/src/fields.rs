@@ -67,7 +67,7 @@ pub static SPANS: Signal = Signal {
     items: &SpanItems,
 };
 
-/// The field number of the attributes of a scope.
+/// Returns the number of the field that holds the attributes of `scope`.
 pub(crate) fn number_of(scope: Scope) -> u8 {
     match scope {
         Scope::Resource => RESOURCE_ATTRIBUTE,

@@ -26,7 +26,8 @@ pub struct TraceLimits<'a> {
     pub only: Option<&'a [&'a str]>,
 }
 
-/// What the columns tell about some traces, in the order in which they were requested. Each copy of a span counts.
+/// Summaries of some traces, computed from the columns without decoding spans. The traces are in the order in which
+/// they were requested. Copies of a span are counted separately.
 pub struct Outlines {
     /// For each trace, the time from the first start to the last end of a span, or `None` if it has no span.
     pub times: Vec<Option<Window>>,

@@ -6,7 +6,7 @@ use quorate_records::values::{attributes, put_attributes, small};
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64};
 use quorate_span::{Event, Link, Span, SpanId, TraceId};
 
-/// The fields of a span that no filter asks for.
+/// The fields of a span that filters can't test.
 #[derive(Clone)]
 pub(crate) struct Details {
     pub(crate) trace_state: Text,
@@ -14,7 +14,7 @@ pub(crate) struct Details {
     pub(crate) dropped_attributes: u32,
     pub(crate) dropped_events: u32,
     pub(crate) dropped_links: u32,
-    /// The span came from a backup, so metrics have counted it before.
+    /// Whether the span was restored from a backup. Metrics have already counted such a span.
     pub(crate) is_restored: bool,
 }
 

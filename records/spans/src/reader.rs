@@ -14,9 +14,9 @@ use crate::fields::{SPAN_IDS, property, stored_filter};
 use crate::rows::SpanDecoder;
 use crate::sources::{FarSpans, each_source_of_trace, needs_archive, rows_of_trace};
 
-/// Beyond its limits, [`Reader::trace`] returns at most this many failed spans.
+/// The maximum number of failed spans that [`Reader::trace`] adds to a result that has reached its limits.
 pub const MAX_FURTHER_FAILED_SPANS: usize = 1_000;
-/// The maximum memory of the failed spans that are returned beyond the limits.
+/// The maximum memory of the failed spans that are added to a result that has reached its limits.
 const MAX_FURTHER_FAILED_BYTES: usize = 16 << 20;
 
 /// The spans of one tenant, as they were when the reader was made.
@@ -39,7 +39,7 @@ struct FirstSpans {
     max_bytes: usize,
     /// The spans so far, each with the number of its copies.
     spans: BTreeMap<SpanKey, (Span, u64)>,
-    /// How many of the spans share each stream, whose memory counts once.
+    /// The number of spans that share each stream. The memory of a stream is counted only once.
     streams: HashMap<*const Stream, usize>,
     bytes: usize,
     /// The first span that is known not to fit.

@@ -10,7 +10,7 @@ use quorate_span::{Kind, Span, SpanId, Status, TraceId};
 use crate::fields::{PARENT_IDS, SPAN_IDS, SPANS, property};
 use crate::items::{self, Details};
 
-/// Spans as the rows of a table.
+/// Builds a table with one row for each span.
 pub fn span_table(spans: &[&Span]) -> TableBuilder {
     table_of(spans, false)
 }
@@ -56,7 +56,8 @@ pub fn decode_spans(bytes: &[u8]) -> Result<Vec<Span>> {
     (0..table.rows).map(|row| decoder.span(row)).collect()
 }
 
-/// Encodes spans for [`Command::Write`](quorate_records::Command::Write). Equal input gives equal bytes, which are stored once.
+/// Encodes spans for [`Command::Write`](quorate_records::Command::Write). Equal input gives equal bytes, so the store
+/// recognizes a repeated part and stores it only once.
 pub fn encode_part(tenant: &str, spans: &[&Span]) -> Bytes {
     quorate_records::encode_part(tenant, span_table(spans), 0)
 }

@@ -10,21 +10,21 @@ use quorate_traceql::TRACE_REACH_NS;
 
 use crate::fields::{PARENT_IDS, SPAN_IDS};
 
-/// Whether a read looks for archived spans of a trace that are far from its local ones in time. Usually there are none:
-/// if a parent is missing, it just hasn't ended yet or wasn't sampled. But a consumer may also continue a trace days
-/// after its producer.
+/// Whether a read looks for archived spans of a trace that are far in time from the trace's local spans. Usually there
+/// are no such spans: a missing parent just hasn't ended yet or wasn't sampled. But a consumer may continue a trace
+/// days after its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FarSpans {
     /// Far spans are not looked for, since a search follows a trace only for [`TRACE_REACH_NS`].
     Ignored,
-    /// Far spans are looked for if a parent is missing and the reader [may do so](Reader::may_read_archive). Otherwise
-    /// the reader [notes](Reader::has_skipped_archive) that they weren't.
+    /// Far spans are looked for if a parent is missing and the reader [may read the archive](Reader::may_read_archive).
+    /// Otherwise the reader [records](Reader::has_skipped_archive) that it has skipped the archive.
     SpanProjection,
     /// Far spans are always looked for.
     Required,
 }
 
-/// The rows of a source that are visible spans of a trace.
+/// Selects the visible rows of a source that belong to a trace.
 pub(crate) fn rows_of_trace(
     reader: &Reader,
     source: &Source,

@@ -7,7 +7,8 @@ use quorate_records::Store;
 pub struct Spans<'a> {
     /// The store.
     pub store: &'a Store,
-    /// [`Spans::visit_arrivals`] gives at most this many earlier spans of a trace. It must be the same on all replicas.
+    /// The maximum number of earlier spans of a trace that [`Spans::visit_arrivals`] visits. This limit must be the
+    /// same on all replicas.
     pub max_lookback_spans: usize,
 }
 

@@ -85,7 +85,7 @@ impl Group {
         }
     }
 
-    /// The first replica gets a block of these spans.
+    /// Writes the spans to the group, and flushes the first replica, so that it has them in a block.
     fn write_at(&self, now_ms: i64, spans: &[Span]) {
         self.commit(&encode_entry(
             &SPANS,
@@ -139,7 +139,8 @@ impl Group {
         }
     }
 
-    /// Returns the round trips and the bytes that a read takes with a cold cache. The read must announce every frame.
+    /// Returns the number of round trips and of bytes that a read needs with a cold cache. Asserts that the read
+    /// prefetches every frame that it uses.
     fn cost(&self, read: impl FnOnce(&Reader)) -> (u64, u64) {
         self.archive.clear_cache();
         let counters = [
@@ -218,7 +219,7 @@ fn an_item_has_the_rows_of_a_backup_and_snapshots_carry_only_its_reference() {
         assert!(replica.files("QRGN").is_empty());
     }
     archive.is_away.store(false, Relaxed);
-    // Some of their pages cross the ends of chunks.
+    // Some of the pages that hold these spans cross a boundary between chunks.
     for span in spans {
         assert!(replicas[1].trace(span.trace_id.0) == [span]);
     }
@@ -375,7 +376,7 @@ fn a_tenants_expired_spans_stay_hidden_and_leave_by_a_rewrite_and_an_expired_ite
         tenant: tenant.map(String::from),
         through_index: group.store().watermark_for_age(tenant, 1_001).unwrap(),
     };
-    // This ends the work of the last backup.
+    // This backup has nothing to archive, and only marks the previous backup as finished.
     group.back_up(None);
     group.commit(&encode_entry(&SPANS, 1_000, &watermark));
     group.settle();
@@ -403,7 +404,7 @@ fn the_disk_limit_deletes_local_spans_and_no_archived_one() {
     assert!(relief.refused.is_empty() && matches!(relief.commands[..], [Command::Evict(_)]));
     group.commit(&encode_entry(&SPANS, 1_000, &relief.commands[0]));
     group.assert_traces(&[1, 3, 4]);
-    // What was prepared meanwhile is listed, without the deleted spans.
+    // The drafts that were prepared before the eviction are still listed, but the evicted spans stay hidden.
     group.list(&prepared);
     group.settle();
     group.assert_traces(&[1, 3, 4]);
@@ -443,7 +444,7 @@ fn a_failed_read_of_the_archive_gives_its_reason_and_is_no_damage() {
         );
     }
     assert!(store.damage().is_none());
-    // The other items are still rewritten, and later spans archived.
+    // Despite the lost item, backups still rewrite the other items and archive later spans.
     group.delete(2);
     group.write(3);
     group.back_up(LATER);
@@ -457,7 +458,7 @@ fn a_failed_read_of_the_archive_gives_its_reason_and_is_no_damage() {
 fn reads_of_local_times_make_no_request() {
     let group = Group::new();
     let now_ns = 48 * HOUR_NS;
-    // The clock of its second span is years ahead.
+    // The second span comes from a clock that is years ahead.
     group.write_at(1_000, &[span(1, 1), starting(100_000 * HOUR_NS, span(2, 1))]);
     group.back_up(LATER);
     let recent = [starting(now_ns, span(3, 1))];
@@ -584,7 +585,7 @@ fn hourly_backups_of_a_quiet_group_leave_about_one_item_for_each_day() {
     }
     assert!(group.store().items().len() <= 8, "{:?}", group.store().items());
     group.assert_traces(&Vec::from_iter(1..=80));
-    // Retention stays exact to an hour.
+    // Although items were joined, retention is still accurate to an hour.
     group.replicas[0].expire(group.store().watermark_for_age(None, 10 * HOUR_MS).unwrap());
     assert!((70..=71).contains(&group.replicas[0].find(&Filter::EVERY_RECORD).len()));
 }
@@ -641,7 +642,7 @@ fn the_disk_limit_refuses_a_large_tenant_whose_blocks_have_a_small_one_too() {
     group.back_up(LATER);
     let flood = Vec::from_iter((100..400).map(|trace| span(trace, 1)));
     let mut parts = vec![part("flood", &flood), part(TENANT, &flood[..30])];
-    // These tiny tenants push the equal share below what the small tenant uses.
+    // These tiny tenants make an equal share of the disk smaller than the space that the small tenant uses.
     parts.extend((0..18).map(|tiny| part(&tiny.to_string(), &flood[..1])));
     group.commit(&encode_entry(&SPANS, 1_000, &Command::Write(parts)));
     group.settle();

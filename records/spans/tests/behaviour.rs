@@ -197,7 +197,8 @@ fn spans_that_a_slow_clock_has_stamped_take_no_earlier_ones_with_them() {
     assert_eq!(replica.store.watermark_for_age(None, 49_000 * HOUR_MS), None);
 }
 
-/// The one watermark that the disk limit needs, if any.
+/// Returns the index of the watermark that the disk limit requires, if any. Panics if the limit requires other
+/// commands.
 fn watermark_for_bytes(store: &Store, max_disk_bytes: u64) -> Option<u64> {
     match &store.disk_usage(max_disk_bytes).relief.commands[..] {
         [] => None,
@@ -247,7 +248,8 @@ fn the_largest_tenant_pays_for_the_disk_limit() {
         replica.now_ms = day * 25 * HOUR_MS;
         let flood = Vec::from_iter((1..=200).map(|id| span(day as u128 * 1_000 + id, 1)));
         let mut parts = vec![part("flood", &flood)];
-        // The quiet tenant has only the oldest records, and shares their block.
+        // The quiet tenant writes only on the first day, so its records share the oldest block with those of the
+        // flooding tenant.
         if day == 1 {
             parts.push(part(TENANT, &[span(1, 1)]));
         }

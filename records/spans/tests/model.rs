@@ -36,12 +36,13 @@ struct Model {
     checkpoint: Checkpoint,
     spans: Vec<Stored>,
     sent: Vec<(&'static str, Vec<Span>)>,
-    /// The tenant, the part unless a deletion has cleared it, and the time.
+    /// The tenant, the bytes and the time of each part whose fingerprint is remembered. The bytes are `None` if a
+    /// deletion has cleared the fingerprint.
     remembered: Vec<(&'static str, Option<Bytes>, i64)>,
     has_archive: bool,
     /// The cutoff of the running backup: spans before this time are due for the archive.
     before_ms: Option<i64>,
-    /// What backups have prepared, the latest last.
+    /// The drafts that each backup has prepared, oldest backup first.
     prepared: Vec<Vec<Prepared>>,
 }
 
@@ -188,7 +189,8 @@ impl Model {
             ),
         };
         if self.has_archive {
-            // A trace is looked up in the archive only near its local spans.
+            // Keep all start times close together, because a trace is looked up in the archive only near its local
+            // spans.
             spans.iter_mut().for_each(|span| span.start_ns %= 12);
         }
         let bytes = part(tenant, &spans);
@@ -594,7 +596,7 @@ fn run(seed: u64, has_archive: bool) {
     }
 }
 
-/// With this seed, the last spans of an archived block are erased, and have arrived hours after the others.
+/// With this seed, the last spans of an archived block arrive hours after its other spans, and are then erased.
 #[test]
 fn erased_spans_do_not_delay_the_expiry_of_their_archived_block() {
     run(14_420_265_036_129_870_784, true);

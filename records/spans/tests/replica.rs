@@ -51,7 +51,7 @@ pub(crate) fn chunks(snapshot: &mut Snapshot) -> Vec<Bytes> {
     std::iter::from_fn(|| snapshot.next_chunk().unwrap()).collect()
 }
 
-/// The bytes that each step of a whole scrub has read.
+/// Runs a whole scrub, and returns the number of bytes that each step has read.
 pub(crate) fn scrub(store: &Store) -> Result<Vec<u64>, StoreError> {
     let mut scrub = store.begin_scrub();
     std::iter::from_fn(|| store.scrub_step(&mut scrub).transpose()).collect()
@@ -66,7 +66,7 @@ pub(crate) struct Replica {
 
 impl Replica {
     pub(crate) fn new(options: Options) -> Replica {
-        // The tests sync thousands of times, which costs nothing in memory.
+        // Use a file system in memory if possible, because the tests sync thousands of times.
         let dir = tempfile::tempdir_in("/dev/shm")
             .or_else(|_| tempfile::tempdir())
             .unwrap();

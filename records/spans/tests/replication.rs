@@ -33,7 +33,8 @@ impl Member {
     }
 }
 
-/// A committed entry, and the spans that are visible after it, each with the index that stored it.
+/// A committed entry, and the spans that are visible after it is applied. Each span comes with the index of the entry
+/// that stored it.
 struct Entry {
     bytes: Bytes,
     visible: Vec<(u64, Span)>,
@@ -47,7 +48,7 @@ struct Group {
     requests: Vec<Vec<Span>>,
     /// For each index, the checksum of the first replica that was checked there.
     checksums: BTreeMap<u64, Checksum>,
-    /// The rarer events that have happened.
+    /// The names of the rare events that have occurred in this run.
     seen: BTreeSet<&'static str>,
 }
 
@@ -148,8 +149,8 @@ impl Group {
         Member::new()
     }
 
-    /// Checks that the replica has each span of its entries once. Reads hide copies, so copies would show only in the
-    /// count in the checksum.
+    /// Checks that the replica has every span that should be visible at its applied index, exactly once. Reads hide
+    /// copies, so a copy would show only in the checksum's count of records.
     fn check(&self, member: &Member) -> Checksum {
         let store: &Store = &member.replica.store;
         let index = member.applied();

@@ -80,7 +80,7 @@ fn a_store_that_has_met_damage_says_so_and_sends_no_snapshot() {
     let said = store.damage().unwrap().to_string();
     assert!(said.contains(block.to_str().unwrap()), "{said}");
 
-    // Only a scrub that began after the damage may find the store intact.
+    // The file is repaired, but only a scrub that began after the damage was found may declare the store intact.
     std::fs::write(&block, intact).unwrap();
     assert!(store.scrub_step(&mut earlier).unwrap_err().is_damage());
     assert!(store.snapshot().unwrap().next_chunk().unwrap_err().is_damage());

@@ -1,4 +1,4 @@
-//! Snapshots that are interrupted, damaged, backed up, or overtake other work.
+//! Tests of snapshots that are interrupted, damaged or backed up, or that are installed while other work is running.
 
 use std::collections::HashMap;
 use std::sync::Once;

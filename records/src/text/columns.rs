@@ -1,4 +1,5 @@
-//! Prepares columns of variables for zstd. Each byte of a column's numbers has a *plane*, which gets an entropy code of its own.
+//! Prepares columns of variables for zstd. The numbers of a column are split into *planes*: one for the first byte of
+//! every number, one for the second byte, and so on. Each plane gets an entropy code of its own.
 
 use hashbrown::HashMap;
 use quorate_series::varint::{Reader, put_bytes, put_i64, put_u64, unzigzag, zigzag};
@@ -7,12 +8,13 @@ use crate::page::Sections;
 
 /// A column with fewer values is stored as a list of varints.
 const MIN_VALUES: usize = 4;
-/// A plane shorter than this is stored among the headers, because an entropy code of its own would take more than it
-/// saves.
+/// A plane shorter than this is stored together with the headers, because a separate entropy code would take more space
+/// than it saves.
 const MIN_OWN_PLANE: usize = 192;
-/// A size is estimated from about this many numbers.
+/// The approximate number of values that are sampled to estimate the encoded size of a sequence.
 const SAMPLES: usize = 256;
-/// A column gets no dictionary if nearly all of this many first values are distinct.
+/// The number of values at the start of a column that are checked for repeats. If nearly all of them are distinct, the
+/// column gets no dictionary.
 const PROBED_VALUES: usize = 1_024;
 /// The approximate cost of an entropy code, in bits for each distinct byte value.
 const SYMBOL_BITS: f32 = 5.0;
@@ -22,7 +24,8 @@ const SYMBOL_BITS: f32 = 5.0;
 const ERRORS: u8 = 1;
 const DICTIONARY: u8 = 2;
 const BACKWARDS: u8 = 4;
-/// The symbols of a column with a dictionary. Greater ones are codes.
+/// The special symbols of a column with a dictionary: `NEW` stands for a value that hasn't occurred before, and `SAME`
+/// repeats the previous value. All greater symbols encode a code in the dictionary.
 const NEW: u64 = 0;
 const SAME: u64 = 1;
 /// A flag in the width of a sequence, which says that its numbers are differences.
@@ -32,7 +35,7 @@ const DIFFERENCES: u8 = 0x10;
 #[derive(Clone, Copy)]
 struct Sequence {
     are_differences: bool,
-    /// The least number, or the first one if they are differences.
+    /// The smallest value, or the first value if the sequence is stored as differences.
     base: u64,
     /// The number of planes.
     width: usize,
@@ -73,7 +76,7 @@ impl Sequence {
         let mut all = 0;
         sequence.each_number(values, |number| all |= number);
         sequence.width = (u64::BITS - all.leading_zeros()).div_ceil(8) as usize;
-        // An odd stride samples every phase of the usual periods.
+        // Use an odd stride, so that values that repeat with an even period are not always sampled at the same phase.
         let sampled = (0..values.len()).step_by((values.len() / SAMPLES) | 1);
         let samples: Vec<u64> = sampled.map(|at| sequence.number(values, at)).collect();
         let bits = |plane| plane_bits(&samples, plane, values.len());
@@ -84,7 +87,8 @@ impl Sequence {
     fn best(values: &[u64]) -> Sequence {
         let plain = Sequence::new(values, false);
         let differences = (plain.width > 0).then(|| Sequence::new(values, true));
-        // Estimates are rough, and zstd finds more repeats in plain numbers.
+        // Use differences only if they are clearly smaller, because estimates are rough and zstd finds more repeats in
+        // plain numbers.
         differences
             .filter(|other| other.bits < 0.95 * plain.bits)
             .unwrap_or(plain)
@@ -115,13 +119,14 @@ pub(super) struct ColumnWriter {
     headers: Vec<u8>,
     planes: Sections,
     codes: HashMap<u64, u64>,
-    /// The dictionary of the current column, and its symbols in both ways of counting.
+    /// The dictionary of the current column. `symbols` has the column's symbols twice: with codes that count from the
+    /// oldest value, and with codes that count back from the newest.
     distinct: Vec<u64>,
     symbols: [Vec<u64>; 2],
 }
 
 impl ColumnWriter {
-    /// Adds a column, or the errors of its prediction if those take less.
+    /// Adds a column. Stores the prediction errors in `errors` instead of the values if they take less space.
     pub(super) fn put<'a>(&mut self, mut values: &'a [u64], errors: Option<&'a [u64]>) {
         if values.len() < MIN_VALUES {
             return values.iter().for_each(|value| put_u64(&mut self.headers, *value));

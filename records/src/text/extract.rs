@@ -1,7 +1,8 @@
-//! Moves the values of fields that vary out of the templates of a row group, and into [strings](super::strings).
+//! Finds the fields whose values vary in a row group, and moves these values from the templates into
+//! [strings](super::strings).
 //!
 //! Only a whole row group shows which fields vary. A field with few values, such as a level, stays in the templates,
-//! where it costs nothing per row. All choices here affect only the size.
+//! where it costs nothing per row. The choices made here affect only the encoded size, not correctness.
 
 use std::ops::Range;
 
@@ -15,13 +16,15 @@ use crate::dictionary::{DictionaryBuilder, Interner};
 
 /// A template is *rare* if at most this many rows have it. Other templates are cheap, and stay as they are.
 const MAX_RARE_USES: usize = 8;
-/// A row group gets no strings if fewer than one in this many rows have a rare template.
+/// A row group gets strings only if the fraction of its rows that have a rare template is at least 1 divided by this
+/// number.
 const MAX_ROWS_PER_RARE_ROW: usize = 32;
 /// About this many rows with rare templates are sampled to find the fields that vary.
 const SAMPLED_ROWS: usize = 256;
 /// A field varies if it has at least this many distinct values in the sample.
 const MIN_DISTINCT_VALUES: usize = 8;
-/// A hexadecimal word of this length is an id. A shorter one often occurs by chance in a random string.
+/// A hexadecimal word with at least this many digits counts as an id. A shorter word often occurs by chance in a random
+/// string.
 const MIN_ID_DIGITS: u8 = 8;
 
 /// The texts of a row group after the extraction.
@@ -51,8 +54,8 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// Returns the indexes of the slots in a value. Returns `None` if one of them takes much less space as a variable
-    /// than as a part of a string.
+    /// Returns the indexes of the slots in a value. Returns `None` if the value should not become a string, because one
+    /// of its slots takes much less space as a variable than as text.
     fn slots_in(&self, value: &Range<usize>) -> Option<Range<usize>> {
         let before = |offset: usize| self.slots.partition_point(|(at, _)| (*at as usize) < offset);
         let indexes = before(value.start)..before(value.end);
@@ -114,8 +117,8 @@ struct Extractor<'a> {
     texts: Texts<'a>,
     choice: Choice<'a>,
     out: Extracted,
-    /// The index of each string's variable, and its dictionary. Until the end, the variable is a code in that
-    /// dictionary.
+    /// For each use of a string, the index of its variable and the number of its dictionary. The variable holds a code
+    /// in that dictionary until `finish` replaces the code by the string's number.
     string_uses: Vec<(usize, usize)>,
     /// The length of all distinct strings.
     total_bytes: usize,
@@ -183,7 +186,8 @@ impl Extractor<'_> {
         self.out.variables.extend_from_slice(&row.variables[done_slots..]);
     }
 
-    /// Turns the codes of the strings into their numbers. Returns `None` if there is no string.
+    /// Replaces the code of each string, which is specific to its dictionary, by its number across all dictionaries.
+    /// Returns `None` if there is no string.
     fn finish(mut self) -> Option<Extracted> {
         let mut firsts = Vec::new();
         let mut count = 0;
@@ -208,7 +212,7 @@ pub(super) fn extract_strings(texts: Texts<'_>) -> Option<Extracted> {
     if rare_rows * MAX_ROWS_PER_RARE_ROW < codes.len() {
         return None;
     }
-    // An odd stride samples every phase of the usual periods.
+    // Use an odd stride, so that rows that repeat with an even period are not always sampled at the same phase.
     let sample = (0..codes.len())
         .filter(is_rare)
         .step_by((rare_rows / SAMPLED_ROWS) | 1);

@@ -1,19 +1,19 @@
-//! Finds the values of the fields of JSON and logfmt in a template. Any bytes are accepted, and a wrong guess affects
-//! only the size.
+//! Finds the values of JSON and logfmt fields in a template. Any bytes are accepted, and a wrong guess affects only the
+//! encoded size.
 
 use std::ops::Range;
 
 use super::punctuation::Punctuation;
 
-/// Whether a byte may be next to a value. Searches and the index rely on the rule that no other byte is next to a
-/// string, so that no word and no id is partly in a string.
+/// Whether a byte may directly precede or follow a value. Searches and the index rely on every string being surrounded
+/// only by such bytes, so that no word and no id is partly inside a string.
 #[inline]
 pub(super) fn is_delimiter(byte: &u8) -> bool {
     matches!(byte, 0..=b' ' | b'"' | b'=')
 }
 
-/// Visits the name and the bytes of each value that is not empty. A value is in quotes, or follows `=`. Its name is the
-/// last one before it, so the elements of an array share a name.
+/// Visits the name and the byte range of each value that is not empty. A value is in quotes, or follows `=`. It gets
+/// the last name that precedes it, so the elements of an array share a name.
 #[inline]
 pub(super) fn each_value<'a>(template: &'a [u8], mut visit: impl FnMut(&'a [u8], Range<usize>)) {
     let mut name: &[u8] = &[];

@@ -49,8 +49,8 @@ pub(super) fn each_id(text: &[u8], mut visit: impl FnMut(usize, &[u8])) {
     }
 }
 
-/// Consecutive slots of a template that are separated only by bytes that an id can have, together with such bytes
-/// before and after them.
+/// A range of a template that may contain an id. It consists of consecutive slots and the hexadecimal digits and
+/// hyphens between and around them. No other byte separates the slots.
 struct Stretch {
     /// The numbers of the slots within the template.
     slots: Range<usize>,
@@ -86,7 +86,7 @@ fn put_stretches(templates: &Templates, code: u32, out: &mut Vec<Stretch>) {
     }
 }
 
-/// Visits the ids of all texts, and maybe parts of them.
+/// Visits the ids of all texts. It may also visit substrings of these ids.
 pub(super) fn each_id_of_table(texts: Texts<'_>, mut visit: impl FnMut(&[u8])) {
     let templates = texts.templates;
     let dictionary = &texts.templates.dictionary;
@@ -111,7 +111,8 @@ pub(super) fn each_id_of_table(texts: Texts<'_>, mut visit: impl FnMut(&[u8])) {
                 continue;
             }
             let content = (&dictionary.get(code)[bytes.clone()], &variables[slots.clone()]);
-            // Most rows begin with the date of the row before.
+            // Skip a row's first stretch if it equals that of the previous row. This is common, because most rows begin
+            // with the same date.
             if std::mem::take(&mut is_first) && std::mem::replace(&mut last, content) == content {
                 continue;
             }

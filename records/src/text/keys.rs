@@ -1,9 +1,9 @@
-//! The index keys of texts, by which any substring can be found. They ignore the case of ASCII letters.
+//! The index keys of texts, by which any substring can be found. The keys ignore the case of ASCII letters.
 //!
-//! * A *gram* is four consecutive ASCII letters, or four bytes of non-ASCII characters. Grams that a number may hold
-//!   have no key.
-//! * An [id](super::ids) has a key for the six bytes at every eleventh offset, so any 16 bytes of it include one of
-//!   these pieces.
+//! * A *gram* is four consecutive ASCII letters, or four bytes of non-ASCII characters. Each gram has a key, unless it
+//!   could be part of a hexadecimal number.
+//! * A *piece* is the six bytes that begin at every eleventh offset of an [id](super::ids). Each piece has a key. Any
+//!   16 consecutive bytes of an id include a whole piece.
 
 use quorate_attribute::Test;
 use quorate_fault::mutant;
@@ -14,17 +14,20 @@ use super::variables::Texts;
 use crate::keys::{HASH_BITS, Lookup};
 
 const GRAM_BYTES: usize = 4;
-/// A row group with more grams than this gets a single key instead, which every search for a gram matches.
+/// The maximum number of grams of a row group that get keys. A row group with more gets the single key `TooManyGrams`
+/// instead, which every search for a gram matches.
 const MAX_GRAMS: usize = 32_768;
-/// A row group gets that key too if its strings have more grams than this for each row, and more than
-/// [`MIN_STRING_GRAMS`] in all. Such strings are random, and their keys would take nearly as much space as they do.
+/// A row group also gets the key `TooManyGrams` if its strings have more than this many grams per row, and more than
+/// [`MIN_STRING_GRAMS`] in total. Such strings are random, and their keys would take nearly as much space as the
+/// strings themselves.
 const MAX_STRING_GRAMS_PER_ROW: usize = 8;
 const MIN_STRING_GRAMS: usize = 4_096;
 const PIECE_BYTES: usize = 6;
 const PIECE_DISTANCE: usize = 11;
-/// Each substring of an id with this length includes a piece.
+/// The length from which a substring of an id is certain to include a whole piece.
 const SURE_BYTES: usize = PIECE_BYTES + PIECE_DISTANCE - 1;
-/// A search looks up at most this many grams, pieces per offset, and ids, respectively.
+/// Three limits on what one search looks up: the number of grams, the number of pieces for each offset in an id, and
+/// the number of ids.
 const MAX_LOOKED_UP: [usize; 3] = [24, 3, 4];
 
 /// What a key is made of.
@@ -32,7 +35,7 @@ const MAX_LOOKED_UP: [usize; 3] = [24, 3, 4];
 enum Kind {
     Gram = 1,
     Piece = 2,
-    /// The table has an id that is longer than the length in the key, which is less than [`SURE_BYTES`].
+    /// The key holds a length below [`SURE_BYTES`], and says that the table has an id that is longer than this length.
     Longer = 3,
     /// Like `Longer`, for an id that has a letter.
     LongerWithLetter = 4,
@@ -46,7 +49,7 @@ fn key(kind: Kind, content: u64) -> u32 {
     ((mixed ^ mixed >> 32).wrapping_mul(ODD) >> (64 - HASH_BITS)) as u32
 }
 
-/// Whether a variable may hold a letter, or directly follow it in the same word.
+/// Whether this letter can be part of a variable, or directly follow a variable in the same word.
 #[inline]
 pub(super) const fn may_be_variable(letter: u8) -> bool {
     matches!(letter | 0x20, b'a'..=b'f' | b'x')
@@ -75,8 +78,9 @@ const BYTES: [(u8, u8); 256] = {
     table
 };
 
-/// Visits each window of four bytes in a text or a template, with a flag for whether it is a gram. The flag lets the
-/// caller avoid branches, which a processor couldn't predict. The bytes of slots form grams that no search asks for.
+/// Visits each window of four bytes in a text or a template, with a flag that says whether the window is a gram.
+/// Passing a flag lets the caller avoid branches, which a processor couldn't predict. The bytes that encode slots can
+/// form grams too, but no search looks those up.
 #[inline]
 fn each_window(text: &[u8], mut visit: impl FnMut(u32, bool)) {
     const EACH: u32 = u32::from_ne_bytes([1; GRAM_BYTES]);
@@ -199,7 +203,8 @@ pub(crate) fn lookup(test: &Test) -> Lookup {
     each_id(part.as_bytes(), |start, id| {
         let from = |offset: usize| {
             let keys = pieces(&id[offset..]).take(max_pieces).map(Lookup::Key);
-            // A piece begins at this offset only in an id that has this many bytes before the part.
+            // The stored id has a piece at this offset only if it extends at least `before` bytes in front of the
+            // searched substring.
             let before = (PIECE_DISTANCE - offset) % PIECE_DISTANCE;
             Lookup::Id(before + id.len(), Box::new(Lookup::All(keys.collect())))
         };

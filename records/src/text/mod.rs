@@ -1,6 +1,7 @@
-//! The text of records. It is stored as a *template*, in which numbers, ids, addresses and times of day are replaced by
-//! *slots*, and a *variable* of 64 bits for each slot. Records share their templates, so most searches read only those.
-//! In a row group, the values of fields that vary get slots too, as *strings*.
+//! The text of records. A text is stored as a *template* and *variables*. In the template, numbers, ids, addresses and
+//! times of day are replaced by *slots*, and each slot has a variable of 64 bits. Records share their templates, so
+//! most searches read only the templates. In a row group, the values of fields that vary are replaced by slots too, and
+//! are stored as *strings*.
 
 mod columns;
 mod extract;

@@ -1,5 +1,5 @@
-//! Finds the *punctuation* of a template: its quotes, backslashes and equals signs. JSON has a quote every few bytes, so
-//! it is faster to find all those of a chunk at once than to search for each.
+//! Finds the *punctuation* of a template: its quotes, backslashes and equals signs. JSON has a quote every few bytes,
+//! so it is faster to find all punctuation in a chunk at once than to search for each character separately.
 
 const CHUNK_BYTES: usize = u64::BITS as usize;
 

@@ -15,7 +15,7 @@ pub(crate) struct GroupTexts {
     variables: Variables,
     /// The encoded strings and variables.
     pub(crate) variable_pieces: [Sections; 2],
-    /// The memory of the variables that the strings have added. A reader has to account for it.
+    /// The memory of the extra variables that refer to strings. A reader has to account for this memory.
     pub(crate) added_bytes: usize,
 }
 
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
     use crate::dictionary::Dictionary;
 
-    /// Returns a word of four letters that no other number has.
+    /// Returns a word of four letters that is different for each number.
     fn word(number: usize) -> String {
         let letter = |digit| char::from(b'g' + (number / 17usize.pow(digit) % 17) as u8);
         (0..4).map(letter).collect()
@@ -88,7 +88,7 @@ mod tests {
         }
     }
 
-    /// Encodes texts with strings, and checks that they come back.
+    /// Encodes texts with strings, and checks that they decode to the original texts.
     fn encoded(rows: usize, text: impl Fn(usize) -> String) -> GroupTexts {
         let all = Vec::from_iter((0..rows).map(text));
         let mut templates = DictionaryBuilder::default();
@@ -188,7 +188,8 @@ mod tests {
         assert!(!is_accepted(MAX_STRINGS_OF_TEXT + 1));
     }
 
-    /// Checksums keep damage from the decoders. This test shows what the output of a faulty encoder would do.
+    /// Checksums normally stop damaged data before it reaches the decoders. This test bypasses them, to simulate the
+    /// output of a faulty encoder.
     #[test]
     fn no_damage_makes_a_reader_of_strings_panic() {
         let text = |row: usize| format!("n={row} to=ü{}@a.b path=\"/x/{}\"", word(row), word(row % 9));

@@ -1,4 +1,5 @@
-//! Tests the texts of a table. A substring is first looked for in the templates and the strings, which often decides.
+//! Applies tests to the texts of a table. A substring is first looked for in the templates and the strings, which is
+//! often enough to decide the test without building the texts.
 
 use memchr::memmem::Finder;
 use quorate_attribute::{Test, ValueRef};
@@ -10,8 +11,8 @@ use super::templates::Templates;
 use super::variables::Texts;
 use crate::error::Result;
 
-/// Returns the pieces of the substring `part` that no number can hold. Every text that contains `part` has them in its
-/// template, unless they overlap a string.
+/// Returns the pieces of the substring `part` that can't belong to a numeric variable. Every text that contains `part`
+/// has these pieces in its template, unless they overlap a string.
 fn literal_pieces(part: &[u8]) -> Vec<&[u8]> {
     let is_separator = |byte: &u8| b"-:.,".contains(byte);
     let mut is_literal = Vec::with_capacity(part.len());
@@ -22,7 +23,8 @@ fn literal_pieces(part: &[u8]) -> Vec<&[u8]> {
         };
         is_literal.resize(is_literal.len() + bytes.len(), is_sure);
     }
-    // In a variable, a separator is between two digits.
+    // Inside a variable, a separator is always between two digits. So a separator next to a literal byte or to another
+    // separator is literal too.
     let is_other = |at: Option<usize>| {
         at.is_some_and(|at| at < part.len() && (is_literal[at] || is_separator(&part[at])))
     };
@@ -42,7 +44,7 @@ enum Verdict {
     Undecided,
 }
 
-/// Returns `bytes`, or their copy in lower case in `buffer`.
+/// Returns `bytes`, or a lower-case copy of them in `buffer` if `ignores_case` is set.
 fn folded<'a>(bytes: &'a [u8], ignores_case: bool, buffer: &'a mut Vec<u8>) -> &'a [u8] {
     if !ignores_case {
         return bytes;
@@ -52,13 +54,15 @@ fn folded<'a>(bytes: &'a [u8], ignores_case: bool, buffer: &'a mut Vec<u8>) -> &
     buffer
 }
 
-/// Judges each template by the substring `part`, which is in lower case if case is ignored.
+/// Returns for each template whether its texts contain the substring `part`, as far as the template shows. If case is
+/// ignored, `part` must be in lower case.
 fn verdicts(templates: &Templates, part: &[u8], ignores_case: bool) -> Vec<Verdict> {
     let mut buffer = Vec::new();
     let pieces = literal_pieces(part);
     let is_literal = part.is_empty() || pieces == [part];
     let whole_pieces: Vec<Finder<'_>> = pieces.iter().map(Finder::new).collect();
-    // Only delimiters are next to a string. So a word between them that is in no string has to be in the template.
+    // A string is always surrounded by delimiters, so a word can't be partly inside a string. A word that occurs in no
+    // string must therefore be in the template.
     let strings = folded(templates.strings.joined(), ignores_case, &mut buffer);
     let words = pieces.iter().flat_map(|piece| piece.split(is_delimiter));
     let mut required_words: Vec<Finder<'_>> = words.map(Finder::new).collect();

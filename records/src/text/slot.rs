@@ -1,11 +1,11 @@
-//! The kinds of slots, and the text that each makes of a variable. Every variable of a number has a text, so none is
-//! malformed.
+//! The kinds of slots, and how each kind formats its variable as text. A numeric slot can format any 64-bit value, so
+//! its variable is never malformed.
 
 /// In a template, this byte followed by the code of a slot stands for a variable. The byte never occurs in UTF-8.
 pub(super) const MARKER: u8 = 0xff;
-/// The most digits of a number in one slot.
+/// The maximum number of digits of a number in one slot.
 pub(super) const MAX_DIGITS: usize = 19;
-/// The most digits of a fraction of a second.
+/// The maximum number of digits in a fraction of a second.
 pub(super) const MAX_FRACTION_DIGITS: usize = 9;
 /// Multiplying a byte by this repeats it in all eight bytes of a word.
 pub(super) const ONES: u64 = u64::from_ne_bytes([1; 8]);
@@ -21,8 +21,8 @@ pub(super) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
     powers
 };
 
-/// For each length, the number of shorter strings of digits. Adding it to a number encodes the length, and so preserves
-/// leading zeros.
+/// For each length, the count of all digit strings that are shorter. Adding this count to a number encodes the number's
+/// length as well, and so preserves its leading zeros.
 pub(super) const SHORTER: [u64; MAX_DIGITS + 1] = {
     let mut counts = [0; MAX_DIGITS + 1];
     let mut at = 2;
@@ -36,7 +36,7 @@ pub(super) const SHORTER: [u64; MAX_DIGITS + 1] = {
 /// What a variable stands for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Slot {
-    /// Digits, as their number plus [`SHORTER`].
+    /// Decimal digits. The variable is their value plus the element of [`SHORTER`] for their length.
     Decimal,
     /// An IPv4 address without leading zeros.
     Address,
@@ -46,15 +46,16 @@ pub(super) enum Slot {
     UuidEnd { is_upper: bool },
     /// From 1 to 16 hexadecimal digits.
     Hex { digits: u8, is_upper: bool },
-    /// `HH:MM:SS` with up to nine digits of a fraction, in units of the last digit since midnight.
+    /// A time of day as `HH:MM:SS`, with a fraction of up to nine digits. The variable is the time since midnight, in
+    /// units of the last digit.
     Clock { digits: u8, has_comma: bool },
     /// The number of one of a row group's [strings](super::strings).
     String,
 }
 
 impl Slot {
-    /// Returns the slot's code in a template. Codes are continuation bytes of UTF-8, so a match of a search can't begin
-    /// at one.
+    /// Returns the slot's code in a template. Codes are continuation bytes of UTF-8, so a search can't find a match
+    /// that begins at a code.
     pub(super) fn code(self) -> u8 {
         match self {
             Slot::Decimal => 0x80,
@@ -173,7 +174,7 @@ fn pair(number: u64) -> [u8; 2] {
     [b'0' + number / 10, b'0' + number % 10]
 }
 
-/// Appends the last digits of a number.
+/// Appends the last `digits` decimal digits of a number.
 #[inline]
 fn write_digits(mut number: u64, digits: usize, out: &mut Vec<u8>) {
     // A copy of a fixed length compiles without a function call.

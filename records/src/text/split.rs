@@ -1,14 +1,16 @@
 //! Splits a text into its template and its variables.
 //!
-//! Searches and the index rely on one rule: a letter is in a variable only if all letters next to it are from `a` to `f`, or `x`.
-//! The other choices here affect only the size. Strings are not made here, and have [a rule of their own](super::fields).
+//! Searches and the index rely on one rule: a sequence of letters can be part of a variable only if each of its letters
+//! is `a` to `f`, or `x`. The other choices here affect only the encoded size. Strings are not made here, and have [a
+//! rule of their own](super::fields).
 
 use super::slot::{MARKER, MAX_DIGITS, MAX_FRACTION_DIGITS, ONES, POWERS_OF_TEN, SHORTER, Slot};
 
 /// The minimum length of a hexadecimal word. A shorter word with digits and letters is more likely a number with a
 /// unit.
 const MIN_HEX_DIGITS: usize = 4;
-/// A word with more numbers in it is most likely random, and compresses better whole.
+/// The maximum count of numbers that are extracted from one word. A word with more numbers is most likely random, and
+/// compresses better as a whole.
 const MAX_NUMBERS_OF_WORD: usize = 2;
 const UUID_GROUPS: [usize; 5] = [8, 4, 4, 4, 12];
 const UUID_BYTES: usize = 36;
@@ -31,7 +33,7 @@ pub(crate) fn split(text: &str, template: &mut Vec<u8>, variables: &mut Vec<u64>
         template,
         variables,
     };
-    // Every variable has a digit, so only the words with one are looked at.
+    // Every variable contains a digit, so skip to the next word that has a digit.
     while let digit = length_until(&text[at..], digits_in, u8::is_ascii_digit)
         && at + digit < text.len()
     {
@@ -104,7 +106,8 @@ impl Splitter<'_> {
         self.done
     }
 
-    /// Takes the variables that begin in a word with a digit, and returns where the next word may begin.
+    /// Extracts the variables that begin in the word at `start`, which contains a digit. Returns the offset at which
+    /// the next word may begin.
     fn take_word(&mut self, start: usize) -> usize {
         let rest = &self.text[start..];
         let word = &rest[..length_of(rest, u8::is_ascii_alphanumeric)];
@@ -144,7 +147,8 @@ impl Splitter<'_> {
         self.take_numbers(start, end)
     }
 
-    /// Takes the numbers in a word. A clock that begins in the word extends beyond its end.
+    /// Extracts the numbers in a word. A time of day that begins in the word is extracted too, although it extends
+    /// beyond the end of the word.
     fn take_numbers(&mut self, mut at: usize, end: usize) -> usize {
         while at < end {
             let rest = &self.text[at..end.min(at + MAX_DIGITS)];
@@ -159,8 +163,8 @@ impl Splitter<'_> {
                 ),
             };
         }
-        // Skip the rest of the word in which a clock has ended. It is not a word of its own, so it must not be taken as
-        // hexadecimal digits.
+        // Skip the rest of the word in which a time of day has ended. The rest is not a word of its own, so it must not
+        // be parsed as hexadecimal digits.
         at + length_of(&self.text[at..], u8::is_ascii_alphanumeric)
     }
 

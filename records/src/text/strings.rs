@@ -1,5 +1,6 @@
 //! The *strings* of a row group: values of fields that would make most templates unique. Each field has a dictionary of
-//! its distinct strings. They are numbered through all dictionaries, and a string's variable is its number.
+//! its distinct strings. The strings of all dictionaries are numbered consecutively, and the variable of a string slot
+//! holds this number.
 
 use bytes::Bytes;
 use quorate_packing::ints::{self, IntsEncoder};
@@ -12,13 +13,14 @@ use crate::page::Sections;
 const VERSION: u8 = 1;
 /// The maximum length of a string. A value that would exceed any of these four limits stays in its template.
 pub(super) const MAX_STRING_BYTES: usize = 1_024;
-/// The maximum length of all distinct strings of a row group.
+/// The maximum total length of the distinct strings of a row group.
 pub(super) const MAX_TOTAL_BYTES: usize = 4 << 20;
 /// The maximum number of dictionaries of a row group.
 pub(super) const MAX_DICTIONARIES: usize = 64;
 /// The maximum number of strings in one text.
 pub(super) const MAX_STRINGS_OF_TEXT: usize = 256;
-/// A dictionary stores affixes separately if at least this many strings share each on average.
+/// A dictionary stores prefixes and suffixes (*affixes*) separately if, on average, at least this many strings share
+/// each affix.
 const MIN_STRINGS_PER_AFFIX: usize = 4;
 /// Fewer bytes than this are not worth an entropy code of their own.
 const MIN_SECTION_BYTES: usize = 192;
@@ -62,7 +64,8 @@ fn affixes_and_stems<'a>(
     Some((affixes, stems))
 }
 
-/// Appends the bytes that `put` writes, in a section of their own if they are many.
+/// Appends the bytes that `put` writes. They get a section of their own if they are long enough to be worth an entropy
+/// code.
 fn put_section(out: &mut Sections, put: impl FnOnce(&mut Vec<u8>)) {
     let start = out.bytes.len();
     put(&mut out.bytes);
@@ -144,7 +147,7 @@ impl Strings {
         self.ends.len()
     }
 
-    /// Returns the string with a number, which is UTF-8.
+    /// Returns the string that has this number. The bytes are valid UTF-8.
     #[inline]
     pub(super) fn get(&self, number: usize) -> &[u8] {
         let start = number.checked_sub(1).map_or(0, |before| self.ends[before]);

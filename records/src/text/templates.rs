@@ -12,7 +12,7 @@ pub(crate) struct Templates {
     pub(crate) dictionary: Dictionary,
     /// The slots of all templates, each with the offset of its marker in its template.
     pub(super) slots: Vec<(u32, Slot)>,
-    /// Where the slots of each template begin, and where the last ones end.
+    /// The offset in `slots` at which each template begins, followed by the end of the last template.
     pub(super) slot_starts: Vec<usize>,
     /// The strings that the slots refer to. A part has none.
     pub(super) strings: Strings,
@@ -35,7 +35,7 @@ impl Templates {
             loop {
                 at += length_until(&template[at..], |word| word, |byte| !byte.is_ascii());
                 if template.get(at).is_some_and(|byte| *byte != MARKER) {
-                    // A marker is invalid UTF-8, so this ends at the next one.
+                    // A marker is invalid UTF-8, so the valid chunk ends at the next marker.
                     let literal = template[at..].utf8_chunks().next();
                     at += literal.map_or(0, |chunk| chunk.valid().len());
                 }

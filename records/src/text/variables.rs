@@ -16,7 +16,7 @@ const MAX_VARIABLES: usize = 1 << 25;
 /// The variables of all rows.
 pub(crate) struct Variables {
     pub(crate) values: Vec<u64>,
-    /// Where the variables of each row begin, and where those of the last row end.
+    /// The offset at which the variables of each row begin, followed by the end of the last row.
     starts: Vec<u32>,
 }
 
@@ -31,7 +31,8 @@ pub(crate) fn encode_by_row(values: &[u64]) -> Vec<u8> {
 struct Layout {
     /// The column of each slot of the templates.
     columns: Vec<u32>,
-    /// The slot of each column, and where its variables begin among those of all columns.
+    /// For each column, its kind of slot, and the offset at which its variables begin in the list of all columns'
+    /// variables.
     starts: Vec<(Slot, usize)>,
     variables: usize,
 }
@@ -47,7 +48,8 @@ fn context(bytes: &[u8], slot: Slot) -> u128 {
     if slot != Slot::String {
         return number(last);
     }
-    // Only the name counts for a string, so that a column has all uses of a dictionary, whichever value precedes them.
+    // The context of a string is only the name of its field. So all uses of a dictionary share one column, whichever
+    // value precedes them.
     let mut words = last.rsplit(|byte| !byte.is_ascii_alphabetic() && !b"_.".contains(byte));
     number(words.find(|word| !word.is_empty()).unwrap_or_default()) << 8 | u128::from(slot.code())
 }
@@ -112,7 +114,7 @@ impl Variables {
         Some(starts)
     }
 
-    /// The variables of all rows, if they are as many as the slots.
+    /// Wraps the variables of all rows. Returns `None` unless there is exactly one variable for each slot.
     pub(crate) fn new(templates: &Templates, values: Vec<u64>) -> Option<Variables> {
         let starts = Variables::starts(templates)?;
         (*starts.last()? as usize == values.len()).then_some(Variables { values, starts })
@@ -130,8 +132,8 @@ impl Variables {
         Some(Variables { values, starts })
     }
 
-    /// Encodes the variables by column, as row groups store them. The times of the rows are used to predict their
-    /// clocks.
+    /// Encodes the variables by column, as row groups store them. The timestamps of the rows are used to predict the
+    /// times of day in their texts.
     pub(crate) fn encode_by_column(&self, templates: &Templates, times_ns: &[u64]) -> Sections {
         let layout = Layout::of(templates);
         let mut values = vec![0; layout.variables];
