@@ -15,7 +15,7 @@ pub enum RingError {
     /// The list of shards is longer than [`MAX_SHARDS`].
     #[error("{count} shards given, at most {max} are supported: use fewer, larger shards", max = MAX_SHARDS)]
     TooManyShards {
-        /// Shards given.
+        /// The number of shards that were given.
         count: usize,
     },
 
@@ -33,13 +33,14 @@ pub enum RingError {
     /// A weight isn't a number in the supported range.
     #[error("weight {weight} of {owner} is out of range: use a number from {min} to {max}", min = MIN_WEIGHT, max = MAX_WEIGHT)]
     WeightOutOfRange {
-        /// Whose weight it is, for example `shard 3`.
+        /// The shard or node that has the weight, for example `shard 3`.
         owner: String,
         /// The weight given.
         weight: f64,
     },
 
-    /// A shard's weight is so small beside the others' that its share of the slots can't be kept within 5 %.
+    /// A shard's weight is so small, compared with the other weights, that its number of slots can't be kept within 5 %
+    /// of its ideal share.
     #[error(
         "shard {shard} would own {slots:.2} slots, fewer than {min}: raise its weight or remove it",
         min = MIN_SLOTS_PER_SHARD
@@ -63,11 +64,11 @@ pub enum RingError {
     StaleEpoch {
         /// The epoch asked for.
         epoch: u64,
-        /// The epoch of the ring that was to be followed.
+        /// The epoch of the current ring.
         current: u64,
     },
 
-    /// A split needs a multiple of the number of shards.
+    /// The number of shards after a split must be a multiple of the current number.
     #[error("{from} shards can't be split into {to}: use a multiple of {from}, up to {max}", max = MAX_SHARDS)]
     NoMultiple {
         /// The current number of shards.
@@ -76,7 +77,7 @@ pub enum RingError {
         to: u32,
     },
 
-    /// Only a ring like the first one of a cluster can be split.
+    /// The ring can't be split, because its shards aren't numbered consecutively from 1, or their shares aren't equal.
     #[error("the shards aren't numbered from 1 with equal shares, so they can't be split: keep their number")]
     Uneven,
 
@@ -92,9 +93,9 @@ pub enum RingError {
         "{nodes} nodes can't hold {replicas} replicas of a shard on distinct nodes: add nodes or ask for fewer replicas"
     )]
     TooFewNodes {
-        /// Nodes given.
+        /// The number of nodes that were given.
         nodes: usize,
-        /// Replicas asked for.
+        /// The requested number of replicas.
         replicas: usize,
     },
 
@@ -110,7 +111,7 @@ pub enum RingError {
     /// The list of nodes is longer than [`MAX_NODES`].
     #[error("{count} nodes given, at most {max} are supported: use fewer, larger nodes", max = MAX_NODES)]
     TooManyNodes {
-        /// Nodes given.
+        /// The number of nodes that were given.
         count: usize,
     },
 
@@ -139,7 +140,7 @@ pub enum RingError {
         shard: u32,
         /// The number of replicas of that shard.
         found: usize,
-        /// Replicas of the first shard.
+        /// The number of replicas of the first shard.
         expected: usize,
     },
 

@@ -1,10 +1,10 @@
-//! Gives every shard its number of nodes, within the limits of nodes and zones.
+//! Assigns the required number of nodes to every shard, within the limits of nodes and zones.
 //!
-//! A shard takes a node at most once, and at most `zone_limit` nodes of one zone. A node takes as many shards as its
-//! capacity says. A greedy assignment can get stuck when the last shard finds only nodes that it already has. The
-//! remedy is an augmenting path, as in a maximum flow: another shard hands its node over and takes a different one. The
-//! graph is shard → (shard, zone) → node. By the max-flow theorem, if a complete assignment exists, such paths lead to
-//! one from any partial assignment.
+//! A shard takes a node at most once, and at most `zone_limit` nodes of one zone. A node takes at most as many shards
+//! as its capacity allows. A greedy assignment can get stuck when the only nodes with room are those that the last
+//! shard already has. The remedy is an augmenting path, as in a maximum flow: another shard hands its node over and
+//! takes a different one. The graph is shard → (shard, zone) → node. By the max-flow theorem, if a complete assignment
+//! exists, augmenting paths reach one from any partial assignment.
 
 use std::collections::VecDeque;
 
@@ -64,7 +64,7 @@ impl Assignment {
         }
     }
 
-    /// Joins a shard and a node if all limits allow it.
+    /// Assigns a node to a shard if all limits allow it. Returns whether the node was assigned.
     pub(crate) fn join(&mut self, shard: usize, node: usize) -> bool {
         let fits = !self.is_complete(shard)
             && self.can_add(shard, node)
@@ -89,7 +89,8 @@ impl Assignment {
         self.taken[shard] == self.rules.per_shard
     }
 
-    /// Sets how many shards each node may take. That must not be fewer than it already has.
+    /// Sets how many shards each node may take. A node's capacity must not be below the number of shards that it
+    /// already has.
     pub(crate) fn set_capacity(&mut self, capacity: Vec<usize>) {
         self.rules.capacity = capacity;
     }
@@ -255,7 +256,8 @@ mod tests {
 
     #[test]
     fn a_path_may_swap_nodes_within_a_zone_and_between_zones() {
-        // Zones {0, 1} and {2, 3}, one node of each for every shard; every node takes one of two shards.
+        // The zones have the nodes {0, 1} and {2, 3}. Each of the two shards needs one node from each zone, and each
+        // node can take only one shard.
         let mut assignment = Assignment::new(rules(2, 2, &[0, 0, 1, 1], 1, &[1, 1, 1, 1]), |_, _| true);
         assert!(assignment.join(0, 0));
         assert!(!assignment.join(0, 1), "the zone is used");

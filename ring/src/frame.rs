@@ -1,10 +1,11 @@
-//! The frame of durable bytes: magic, version, body, CRC-32C of all before it. Integers are little-endian.
+//! The frame around stored bytes: magic, version, body, and a CRC-32C of all preceding bytes. Integers are
+//! little-endian.
 
 use crate::RingError;
 
 const CRC_BYTES: usize = 4;
 
-/// One kind of durable bytes.
+/// One stored format, identified by its magic and version.
 pub(crate) struct Format {
     /// The name of the format in errors.
     pub(crate) what: &'static str,
@@ -52,7 +53,7 @@ impl Format {
         if crc32c::crc32c(sealed) != u32::from_le_bytes(*crc) {
             return Err(reader.corrupt_at(sealed.len(), "the checksum doesn't match"));
         }
-        // A frame shorter than magic, version and checksum together can't hold a body.
+        // Leave the checksum out of the body. If the header reaches into the checksum, the frame is too short.
         reader.bytes = sealed;
         if reader.at > sealed.len() {
             return Err(reader.corrupt("it ends too early"));

@@ -1,15 +1,15 @@
-//! The hash of internal decisions: XXH3-64 (seed 0) of explicitly framed bytes.
+//! The hash function for the crate's internal decisions: XXH3-64 (seed 0) of bytes with an explicit layout.
 //!
-//! The bytes are: one byte with the length of a tag, the tag in ASCII, then each word as eight
-//! little-endian bytes. A tag names the use, so that no two uses share a hash. Changing a tag changes
-//! every table made from it, which nodes of different versions would then disagree about.
+//! The bytes are: one byte with the length of a tag, the tag in ASCII, then each word as eight little-endian bytes. The
+//! tag names the purpose of the hash, so that different purposes get different hashes. Changing a tag changes every
+//! table that is computed with it, so nodes of different versions would disagree about those tables.
 
 use xxhash_rust::xxh3::xxh3_64;
 
 const MAX_TAG_BYTES: usize = 15;
 const MAX_WORDS: usize = 2;
 
-/// Hashes `words` for the use that `tag` names. Tags are at most 15 bytes, words at most two.
+/// Hashes `words` for the purpose that `tag` names. The tag has at most 15 bytes, and there are at most two words.
 pub(crate) fn tagged(tag: &'static str, words: &[u64]) -> u64 {
     let mut framed = [0_u8; 1 + MAX_TAG_BYTES + MAX_WORDS * 8];
     framed[0] = tag.len() as u8;

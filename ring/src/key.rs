@@ -57,8 +57,8 @@ pub fn target_key(tenant: &str, job: &str, instance: &str, metric: &str, spread:
     Some(bucket_key(tenant, job, instance, bucket))
 }
 
-/// Shard keys of all series scraped from one target, whatever their metric: `spread` keys, which may fall
-/// on fewer shards. Empty if job and instance are both empty.
+/// Returns the shard keys of all series that are scraped from one target, whatever their metric. There are `spread`
+/// keys, and several of them may belong to the same shard. Returns no keys if job and instance are both empty.
 pub fn target_keys<'a>(
     tenant: &'a str,
     job: &'a str,

@@ -45,8 +45,8 @@ pub const SLOTS: usize = 65_536;
 /// The maximum number of shards in a ring or placement.
 pub const MAX_SHARDS: usize = 1_024;
 
-/// Fewest slots that a shard's weight may entitle it to. With 20 or more, rounding a share up to a whole
-/// slot adds at most 5 %, so no shard ever holds more than 1.05 of its ideal share.
+/// The minimum number of slots in a shard's ideal share. With 20 or more, rounding a share up to a whole slot adds at
+/// most 5 %, so no shard ever holds more than 1.05 times its ideal share.
 pub const MIN_SLOTS_PER_SHARD: usize = 20;
 
 /// Largest number of keys over which the metrics of one scrape target are spread.

@@ -1,8 +1,8 @@
-//! Preference orders from the `consistent_hash` crate. No other module uses that crate.
+//! Computes orders of preference with the `consistent_hash` crate. No other module uses that crate.
 //!
-//! The crate is unmaintained, wants `Hash` keys, silently drops members with equal keys, and gives out references that
-//! may outlive its ring. So it gets only plain `u64` ids, which the callers check to be distinct, and hashes that were
-//! computed beforehand from specified bytes. Only copies of member indexes leave this module.
+//! The crate is unmaintained, requires `Hash` keys, silently drops members with equal keys, and returns references that
+//! may outlive its ring. So this module passes it only plain `u64` ids, which the callers check to be distinct, and
+//! hashes that were computed beforehand from specified bytes. Only copies of member indexes leave this module.
 
 use std::hash::{Hash, Hasher};
 
@@ -10,7 +10,7 @@ use consistent_hash::{Node, RingHash, StaticHashRing};
 
 use crate::hash::tagged;
 
-/// Virtual nodes of a member with average weight.
+/// The number of virtual nodes of a member with average weight.
 const VIRTUAL_NODES: u64 = 128;
 
 /// A member of the ring: a unique id, and a weight in millionths.
@@ -25,7 +25,7 @@ pub(crate) struct PreferenceRing {
 }
 
 impl PreferenceRing {
-    /// A ring over `members`; `tag` names the use and is part of every virtual node's hash.
+    /// Creates a ring over `members`. `tag` names the ring's purpose, and is part of every virtual node's hash.
     pub(crate) fn new(tag: &'static str, members: &[Member]) -> PreferenceRing {
         let total: u128 = members.iter().map(|member| u128::from(member.units)).sum();
         let points = u128::from(VIRTUAL_NODES) * members.len() as u128;
@@ -45,7 +45,8 @@ impl PreferenceRing {
     }
 }
 
-/// Takes items as they are (they are hashes already) and hashes virtual nodes as tag, id, sequence number.
+/// The hash function of the ring. It leaves items unchanged, because they are hashes already. It hashes a virtual node
+/// from the tag, the member's id and the virtual node's sequence number.
 struct SpecifiedHash {
     tag: &'static str,
 }

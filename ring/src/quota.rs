@@ -1,4 +1,4 @@
-//! How many slots each shard is to own: exact shares, rounded to whole slots.
+//! Computes how many slots each shard should own: its exact share, rounded to whole slots.
 
 use quorate_sorting::Order as _;
 
@@ -51,7 +51,8 @@ pub(crate) fn quotas(claims: &[Claim]) -> Result<Vec<usize>, RingError> {
             sum -= 1;
         }
     }
-    // Rounding all shares down can't exceed SLOTS, rounding all up can't fall short of it.
+    // The loops above always reach `SLOTS`: with all shares rounded down the sum is at most `SLOTS`, and with all
+    // rounded up it is at least `SLOTS`.
     assert_eq!(sum, SLOTS, "quotas add up to all slots");
     Ok(quotas)
 }

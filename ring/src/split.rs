@@ -21,11 +21,12 @@ pub fn check_split(from: u32, to: u32) -> Result<(), RingError> {
 }
 
 impl Ring {
-    /// The ring of the next epoch, with `count` shards. The slots of each shard go to its children in turn, in ascending
-    /// order. The spread stays, so no series changes its slot.
+    /// Returns the ring of the next epoch, which has `count` shards. The slots of each shard are dealt out to its
+    /// children in turn, in ascending order. The spread stays the same, so no series changes its slot.
     ///
     /// # Errors
-    /// Refuses a count that is no multiple of the present one, and a ring whose shards aren't numbered from 1 with equal shares.
+    /// Refuses a count that isn't a multiple of the current number of shards, and a ring whose shards aren't numbered
+    /// from 1 with equal shares.
     pub fn split(&self, count: u32) -> Result<Ring, RingError> {
         let parents = self.shards().len() as u32;
         check_split(parents, count)?;

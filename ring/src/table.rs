@@ -129,12 +129,12 @@ impl Ring {
         &self.shards
     }
 
-    /// Owners by slot, [`SLOTS`] of them.
+    /// Returns the owner of each of the [`SLOTS`] slots.
     pub fn slots(&self) -> &[u32] {
         &self.slots[..]
     }
 
-    /// Slots owned by each shard.
+    /// Returns the number of slots that each shard owns.
     pub fn owned(&self) -> BTreeMap<u32, usize> {
         let mut owned: BTreeMap<u32, usize> = self.shards.iter().map(|s| (s.shard, 0)).collect();
         for shard in self.slots.iter() {
@@ -143,8 +143,8 @@ impl Ring {
         owned
     }
 
-    /// A ring from its parts, if the spread is in range, every slot has a listed owner, and no shard owns more
-    /// than 1.05 of its ideal share.
+    /// Builds a ring from its parts. Fails unless the spread is in range, every slot has a listed owner, and no shard
+    /// owns more than 1.05 times its ideal share.
     pub(crate) fn from_parts(
         epoch: u64,
         spread: u32,
@@ -170,7 +170,7 @@ impl Ring {
         if owned.len() != ring.shards.len() {
             return Err(InvalidRing::UnknownOwner);
         }
-        // Both are ascending by shard number.
+        // `owned` and `maxima` are both ordered by shard number, so they can be zipped.
         for ((&shard, &slots), max) in owned.iter().zip(maxima) {
             if slots > max {
                 return Err(InvalidRing::Overloaded { shard, slots, max });
@@ -214,7 +214,7 @@ impl Ring {
 }
 
 impl fmt::Debug for Ring {
-    /// Leaves out the slots, because 65,536 numbers help nobody.
+    /// Leaves out the slots, because 65,536 numbers would make the output unreadable.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ring")
             .field("epoch", &self.epoch)
@@ -308,7 +308,7 @@ impl Members {
     }
 }
 
-/// A table to be filled.
+/// Returns a table of slots whose owners are still to be filled in.
 pub(crate) fn empty_table() -> Box<[u32; SLOTS]> {
     vec![0; SLOTS]
         .into_boxed_slice()

@@ -15,7 +15,7 @@ const FORMAT: Format = Format {
 const ONE_BYTE_SHARDS: usize = 256;
 
 impl Ring {
-    /// The ring as durable bytes: about 64 KiB, 128 KiB with more than 256 shards.
+    /// Encodes the ring as durable bytes. They take about 64 KiB, or 128 KiB with more than 256 shards.
     pub fn encode(&self) -> Vec<u8> {
         let shards = self.shards();
         let width = owner_width(shards.len());
@@ -70,7 +70,7 @@ impl Ring {
     }
 }
 
-/// Number and weight of every shard, ascending.
+/// Reads the number and the weight of every shard, in ascending order of the numbers.
 fn decode_members(reader: &mut Reader<'_>) -> Result<Members, RingError> {
     let count = reader.count("shards", MAX_SHARDS)?;
     let mut shards: Vec<ShardWeight> = Vec::with_capacity(count);
@@ -89,7 +89,7 @@ fn decode_members(reader: &mut Reader<'_>) -> Result<Members, RingError> {
     Members::check(&shards).map_err(|problem| reader.corrupt_at(start, problem.to_string()))
 }
 
-/// Bytes of one slot's owner.
+/// Returns the number of bytes in which the owner of one slot is stored.
 fn owner_width(shards: usize) -> usize {
     if shards <= ONE_BYTE_SHARDS { 1 } else { 2 }
 }

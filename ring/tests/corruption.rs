@@ -7,13 +7,13 @@ use quorate_ring::{Placement, Ring, RingError};
 const RING: &[u8] = include_bytes!("golden/ring_v1.bin");
 const PLACEMENT: &[u8] = include_bytes!("golden/placement_v1.bin");
 
-/// Where the interesting parts of a ring end: magic, version, epoch, spread, count and four shards.
+/// The size of a ring's header, which has the magic, the version, the epoch, the spread, the count and four shards.
 const RING_HEAD_BYTES: usize = 21 + 4 * 12;
 
 #[derive(Clone, Debug)]
 enum Damage {
     Flip(Index, u8),
-    /// As `Flip`, near the start, where the structure is.
+    /// Like `Flip`, but within the header, which holds the structure.
     FlipHead(usize, u8),
     Cut(Index),
     Append(Vec<u8>),
@@ -81,7 +81,7 @@ fn is_refusal<T>(read: Result<T, RingError>) -> bool {
     )
 }
 
-/// `bytes` with `replacement` at `at`, under a right checksum.
+/// Returns `bytes` with `replacement` written at offset `at`, and with a correct checksum.
 fn with(bytes: &[u8], at: usize, replacement: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     bytes[at..at + replacement.len()].copy_from_slice(replacement);

@@ -39,7 +39,7 @@ fn any_shards() -> impl Strategy<Value = Vec<u32>> {
     prop::collection::btree_set(1..=u32::MAX, 1..=48).prop_map(Vec::from_iter)
 }
 
-/// Everything that must be true of any placement.
+/// Checks the properties that every placement must have.
 fn check(
     placement: &Placement,
     shards: &[u32],
@@ -84,8 +84,8 @@ fn check(
         *led.get_mut(&replicas_of[0]).expect("a listed node") += 1;
     }
 
-    // Load follows weight: no replica can move to a node whose load per weight would then still be lower than that of
-    // the replica's current node.
+    // Check that the load follows the weights. No replica may be movable to a node whose load per weight would, even
+    // after the move, be lower than that of the replica's current node.
     for from in nodes.iter().filter(|n| load[&n.id] > 0) {
         for to in nodes.iter().filter(|n| load[&n.id] < shards.len()) {
             let zone_full = zone_load.get(&*to.zone).copied().unwrap_or(0)
@@ -219,7 +219,8 @@ fn adding_and_removing_equal_nodes_moves_only_what_the_loads_require() {
 
 #[test]
 fn of_equal_nodes_those_that_hold_more_keep_it() {
-    // With 18 replicas on 4 nodes, two nodes hold 5. Renaming the nodes makes those two the last ones.
+    // With 18 replicas on 4 nodes, two nodes hold 5. Reverse the node ids, so that those two become the last nodes
+    // instead of the first.
     let shards = (1..=6).collect::<Vec<u32>>();
     let nodes = nodes_of(4, 1);
     let mut placement = place(&shards, &nodes, 3).unwrap();

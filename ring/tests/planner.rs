@@ -74,7 +74,7 @@ fn max_in_a_zone(cluster: &Cluster, voters: &[u64]) -> usize {
     voters.iter().map(with).max().unwrap()
 }
 
-/// Carries a move out, and checks what holds for every move.
+/// Carries a move out, and checks the properties that every move must have.
 fn carry_out(cluster: &mut Cluster, planned: &PlannedMove) {
     let before = cluster.groups[planned.group as usize].voters.clone();
     for &id in &planned.add {
@@ -431,7 +431,7 @@ fn in_zones(weights: &[f64], zones: usize) -> Vec<Node> {
         .collect()
 }
 
-/// The bytes that each node should hold with three copies, in one zone or in three.
+/// Returns the bytes that each node should hold if every group has three replicas. `zones` is 1 or 3.
 fn ideal(cluster: &Cluster, zones: usize) -> Vec<f64> {
     let weight = |node: &Node| {
         if node.is_draining || node.health == Health::Lost {

@@ -12,7 +12,7 @@ fn equal(shards: impl IntoIterator<Item = u32>) -> Vec<ShardWeight> {
         .collect()
 }
 
-/// 1 to 64 shards with any distinct numbers, and weights up to 32 times apart.
+/// Generates 1 to 64 shards with arbitrary distinct numbers. Their weights differ by a factor of up to 32.
 fn weighted() -> impl Strategy<Value = Vec<ShardWeight>> {
     prop::collection::btree_map(1..=u32::MAX, 0.25..8.0_f64, 1..=64).prop_map(|shards| {
         shards
@@ -167,7 +167,7 @@ proptest! {
         check_load(&next)?;
         check_moves(&ring, &next, &moves)?;
 
-        // A lower bound for any table with every shard within one slot of its ideal share.
+        // Compute the fewest slots that have to move for every shard to end within one slot of its ideal share.
         let owned = ring.owned();
         let total: f64 = next.shards().iter().map(|s| s.weight).sum();
         let mut must_give = 0;

@@ -19,7 +19,7 @@ pub(super) struct Load {
 }
 
 impl Load {
-    /// Counts a request until the result is dropped.
+    /// Counts a request as in flight until the returned guard is dropped.
     pub(super) fn begin(&mut self) -> InFlight {
         self.was_tried = true;
         self.in_flight.fetch_add(1, Relaxed);
@@ -53,8 +53,8 @@ fn decay(since_ms: u64, now_ms: u64) -> f64 {
     (-(now_ms.saturating_sub(since_ms) as f64) / HALF_LIFE_MS).exp2()
 }
 
-/// A guard for one request in flight, shared by all its clones. Dropping the last clone ends the request, because a
-/// canceled caller reports nothing.
+/// A guard for one request in flight, shared by all its clones. The request ends when the last clone is dropped. It
+/// can't end with a report of its outcome instead, because a canceled caller never makes that report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct InFlight(Arc<Counted>);
 

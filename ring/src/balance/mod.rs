@@ -1,16 +1,16 @@
 //! Chooses which of several targets takes the next request. The code is pure: time and randomness are arguments.
 //!
-//! Round robin and weighted are nginx's *smooth weighted round robin*: every pick credits each eligible target with its
-//! weight, takes the target with the most credit, and charges it the sum of the weights handed out. Round robin is the
-//! case of equal weights. Unlike a rotating index this stays fair while targets come and go: the load of a failing
-//! target is spread over all others instead of falling to its successor.
+//! The round robin and weighted strategies use nginx's *smooth weighted round robin*. Every pick credits each eligible
+//! target with its weight, takes the target with the most credit, and charges it the sum of the weights handed out.
+//! Round robin is the case of equal weights. Unlike a rotating index, this algorithm stays fair while targets come and
+//! go: the load of a failing target is spread over all other targets instead of falling to its successor.
 //!
-//! The random strategies keep the same credits. They draw by weight, and give a target that has fallen behind its
-//! share somewhat better odds, so that shares are exact over hundreds of picks and not only over millions.
+//! The random strategies track the same credits. They draw by weight, and give somewhat better odds to a target that
+//! has fallen behind its share. So the shares are accurate over hundreds of picks, and not only over millions.
 //!
-//! A target that fails is avoided for an exponentially growing, jittered time. Then one pick probes it; further picks
-//! stay away until the probe's outcome is reported. When every target is failing, the one whose retry is due soonest is
-//! returned anyway, because trying is better than refusing the request.
+//! A target that fails is avoided for an exponentially growing, jittered time. Then one pick probes it, and further
+//! picks avoid it until the probe's outcome is reported. When every target is failing, the one whose retry is due
+//! soonest is returned anyway, because trying is better than refusing the request.
 
 mod load;
 #[cfg(test)]
@@ -25,20 +25,20 @@ use quorate_backoff::Backoff;
 const FULL_CORRECTION_PICKS: f64 = 4.0;
 /// The maximum fraction by which the odds of a draw differ from the weights.
 const MAX_CORRECTION: f64 = 0.5;
-/// The maximum number of picks that a target can be owed. A target that was avoided for its load must not get all picks
-/// when it recovers.
+/// The maximum credit that a target can accumulate, measured in picks. A target that was avoided because of its load
+/// must not get all picks when it recovers.
 const MAX_OWED_PICKS: f64 = 16.0;
-/// The second target of [`Strategy::LeastLoaded`] wins if the first has more than this many times its load. A smaller
-/// difference is noise.
+/// [`Strategy::LeastLoaded`] draws two targets, and takes the second only if the load of the first is higher by more
+/// than this factor. A smaller difference is noise.
 const LOAD_MARGIN: f64 = 1.5;
 
 /// The two strategies that need no random numbers. [`Strategy`] lists all strategies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Policy {
-    /// Each target equally often; weights are ignored.
+    /// Picks each target equally often, and ignores weights.
     #[default]
     RoundRobin,
-    /// Each target in proportion to its weight.
+    /// Picks each target in proportion to its weight.
     Weighted,
 }
 
@@ -46,15 +46,15 @@ pub enum Policy {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum Strategy {
-    /// Each target equally often; weights are ignored.
+    /// Picks each target equally often, and ignores weights.
     #[default]
     RoundRobin,
-    /// Each target in proportion to its weight.
+    /// Picks each target in proportion to its weight.
     Weighted,
-    /// In proportion to the weights, in random order.
+    /// Picks each target in proportion to its weight, in random order.
     Random,
-    /// The less loaded of two targets that are drawn by weight. The load is (requests in flight per weight + 1) ×
-    /// recent latency, which [`Balancer::observe`] reports.
+    /// Draws two targets by weight, and picks the one with the lower load. The load is (requests in flight per weight +
+    /// 1) × recent latency. Callers report latencies with [`Balancer::observe`].
     LeastLoaded,
 }
 
@@ -104,7 +104,7 @@ impl BackoffOptions {
 pub struct Pick<T> {
     /// The target to ask.
     pub target: T,
-    /// The target was failing and is being tried again.
+    /// Whether this pick is a probe, which retries a target that was failing.
     pub probe: bool,
     at_ms: u64,
     in_flight: InFlight,
@@ -114,7 +114,7 @@ pub struct Pick<T> {
 struct Entry<T> {
     target: T,
     weight: f64,
-    /// What smooth weighted round robin has credited and charged so far.
+    /// The target's balance of credit in smooth weighted round robin.
     current: f64,
     /// Consecutive failures; 0 while the target works.
     failures: u32,
@@ -202,8 +202,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
             }
             self.entries.push(entry);
         }
-        // Reset all credits. Without the credits of the removed targets, the others would never balance again, and
-        // would favour or starve some targets.
+        // Reset all credits. They balance only in total, so without the credits of the removed targets, some of the
+        // remaining targets would be favoured or starved.
         for entry in &mut self.entries {
             entry.current = 0.0;
         }
@@ -325,8 +325,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
         let other = &self.entries[other];
         let (one_s, other_s) = match (one.load.latency_s(now_ms), other.load.latency_s(now_ms)) {
             (Some(one_s), Some(other_s)) => (one_s, other_s),
-            // A target can be recognized as slow only once another is measured too, so an untried target gets a request
-            // first.
+            // Prefer an untried target. A measured target can be recognized as slow only when there is a second
+            // measurement to compare it with.
             (None, Some(_)) if !one.load.was_tried() => return true,
             (Some(_), None) if !other.load.was_tried() => return false,
             // A target that was tried but not measured gets no such preference, because not every request ends in a
@@ -338,7 +338,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
         queue(one) * one_s * LOAD_MARGIN < queue(other) * other_s
     }
 
-    /// Picks a target when no working target has weight: one that works, or else the one whose retry is due soonest.
+    /// The fallback for when no working target has a positive weight. Picks a working target if there is one, and
+    /// otherwise the target whose retry is due soonest.
     fn last_resort(&self, allowed: &[bool]) -> Option<usize> {
         (0..self.entries.len())
             .filter(|at| allowed[*at])
@@ -372,7 +373,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
         let Some(entry) = self.entry_mut(&pick.target) else {
             return;
         };
-        // A hundred requests in flight to a target that dies are one failure, not a hundred.
+        // Ignore requests that began before the last failure. If a target dies with a hundred requests in flight, that
+        // counts as one failure.
         if entry.failures > 0 && !pick.probe && pick.at_ms <= entry.failed_at_ms {
             return;
         }

@@ -17,8 +17,10 @@ impl Placement {
     /// # Errors
     ///
     /// Refuses a placement that breaks the rules of [`place`](crate::place) and [`rebalance`](Placement::rebalance):
-    /// one with no shards or too many, or with shard 0, or with a shard that has too few or too many replicas, a
-    /// different number of replicas than the other shards, or the same node twice.
+    ///
+    /// * It has no shards, too many shards, or shard 0.
+    /// * A shard has too few or too many replicas, or a different number than the other shards.
+    /// * A shard has the same node twice.
     pub fn encode(&self) -> Result<Vec<u8>, RingError> {
         let replicas = self.check()?;
         let mut bytes = FORMAT.begin(16 + self.assignments.len() * (4 + replicas * 8));
@@ -52,7 +54,8 @@ impl Placement {
             {
                 return Err(reader.corrupt_at(at, format!("shard {shard} is out of order")));
             }
-            // The count is at most 255, so it is safe to read that many. The check below rejects an invalid count.
+            // The count of replicas is at most 255, so it is safe to read the nodes before validating it. The check
+            // below rejects an invalid count.
             let nodes = (0..replicas)
                 .map(|_| reader.u64())
                 .collect::<Result<Vec<u64>, _>>()?;

@@ -22,10 +22,10 @@ pub struct NodeSpec {
     pub zone: String,
 }
 
-/// Nodes of every shard.
+/// The nodes that hold each shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Placement {
-    /// By shard, the nodes that hold it. The first one is the preferred leader.
+    /// For each shard, the nodes that hold it. The first node is the preferred leader.
     pub assignments: BTreeMap<u32, Vec<u64>>,
 }
 
@@ -42,14 +42,14 @@ pub struct ReplicaChange {
 
 /// Places `replicas` replicas of every shard on nodes.
 ///
-/// Replicas of a shard are on distinct nodes, and in distinct zones if there are at least `replicas` zones (otherwise a
-/// zone holds as few replicas of one shard as the number of nodes in the zones allows). Nodes hold replicas in
-/// proportion to their weights, as far as these rules allow. A node that holds `n` replicas is the preferred leader of
-/// `n / replicas` shards, rounded down or up. The order of the lists doesn't matter.
+/// The replicas of a shard are on distinct nodes. If there are at least `replicas` zones, they are also in distinct
+/// zones. Otherwise they are spread over the zones as evenly as the zones' numbers of nodes allow. Nodes hold replicas
+/// in proportion to their weights, as far as these rules allow. A node that holds `n` replicas is the preferred leader
+/// of `n / replicas` shards, rounded down or up. The order of the lists doesn't matter.
 ///
 /// # Errors
-/// Refuses empty or too long lists, a shard or node given twice, shard 0, a weight out of range, and fewer nodes
-/// than replicas.
+/// Refuses a list that is empty or too long, a shard or node given twice, shard 0, a weight out of range, and fewer
+/// nodes than replicas.
 pub fn place(shards: &[u32], nodes: &[NodeSpec], replicas: usize) -> Result<Placement, RingError> {
     Placement::default()
         .rebalance(shards, nodes, replicas)

@@ -1,13 +1,13 @@
 //! How a placement is computed.
 //!
-//! The first step decides how many replicas each node gets, one replica at a time. The next replica goes to the node
-//! that would then have the lowest load for its weight, among the nodes that can still take one. That keeps the highest
-//! load per weight as low as the rules allow. The second step assigns the replicas to shards, in consistent-hash order
-//! so that the partners of a node differ from shard to shard.
+//! The first step decides how many replicas each node gets (its *load*), one replica at a time. The next replica goes
+//! to the node that would then have the lowest load for its weight, among the nodes that can still take one. That keeps
+//! the highest load per weight as low as the rules allow. The second step assigns the replicas to shards. It uses
+//! consistent-hash order, so that a node doesn't share all its shards with the same other nodes.
 //!
-//! Such loads can always be assigned: list the replicas node by node and zone by zone, and give them to the shards in
-//! turn. A node with no more replicas than there are shards then never gets a shard twice, and no zone gets a shard
-//! more often than its limit.
+//! An assignment for these loads always exists. To construct one, list the replicas node by node and zone by zone, and
+//! deal them out to the shards in turn. A node has no more replicas than there are shards, so it never gets a shard
+//! twice, and no zone gets a shard more often than its limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -162,7 +162,7 @@ impl Plan {
                     // Compare load / weight of the two nodes, as if each had one more replica.
                     let a_loaded = (loads[a] as u128 + 1) * u128::from(self.units[b]);
                     let b_loaded = (loads[b] as u128 + 1) * u128::from(self.units[a]);
-                    // On a tie, prefer the node that needn't fetch this replica.
+                    // On a tie, prefer a node that already holds enough replicas, so that nothing has to be copied.
                     a_loaded
                         .cmp(&b_loaded)
                         .then((held[b] > loads[b]).cmp(&(held[a] > loads[a])))
@@ -174,7 +174,7 @@ impl Plan {
         loads
     }
 
-    /// Replicas that can stay where they are.
+    /// Returns the replicas that can stay on their current nodes.
     fn replicas_to_keep(&self, loads: &[usize]) -> Vec<(usize, usize)> {
         let mut of_node: Vec<Vec<usize>> = vec![Vec::new(); self.ids.len()];
         let mut lacking = vec![self.replicas; self.shards.len()];
@@ -212,9 +212,10 @@ impl Plan {
 
     /// Chooses the preferred leader of every shard.
     ///
-    /// If every replica led `1 / replicas` of its shard, each node would lead `load / replicas` shards. So there is an
-    /// integer solution in which each node leads that number rounded down or up. First all nodes get the number rounded
-    /// down, and then the remaining shards go to nodes that may round up.
+    /// If leadership could be split evenly among a shard's replicas, each node would lead exactly `load / replicas`
+    /// shards. Because this fractional solution exists, so does an integer solution in which each node leads that
+    /// number rounded down or up. First all nodes get the number rounded down, and then the remaining shards go to
+    /// nodes that may round up.
     fn choose_leaders(&self, assigned: &Assignment) -> Vec<usize> {
         let replicas_of: Vec<Vec<usize>> = (0..self.shards.len())
             .map(|shard| assigned.nodes_of(shard).collect())
@@ -293,8 +294,8 @@ fn check_nodes(nodes: &[NodeSpec], replicas: usize) -> Result<Vec<&NodeSpec>, Ri
     Ok(nodes)
 }
 
-/// Returns the lowest limit on a shard's replicas per zone with which all its replicas can be placed. It is 1 if there
-/// are enough zones.
+/// Returns the lowest limit on a shard's replicas per zone that still lets all its replicas be placed. The limit is 1
+/// if there are enough zones.
 pub(crate) fn zone_limit(zone_sizes: &[usize], replicas: usize) -> usize {
     (1..replicas)
         .find(|&limit| zone_sizes.iter().map(|&nodes| nodes.min(limit)).sum::<usize>() >= replicas)
@@ -310,7 +311,7 @@ mod tests {
         assert_eq!(zone_limit(&[3, 3, 3], 3), 1);
         assert_eq!(zone_limit(&[3], 3), 3);
         assert_eq!(zone_limit(&[3, 2], 3), 2);
-        // The zone with one node can't take its half.
+        // The zone with one node can take only one replica, so the other zone has to take four.
         assert_eq!(zone_limit(&[1, 4], 5), 4);
     }
 }

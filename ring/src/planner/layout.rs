@@ -1,4 +1,5 @@
-//! The placement while a plan is made. Nodes, zones and groups are indexes.
+//! The working copy of the placement that the planner changes while it makes a plan. Nodes, zones and groups are
+//! identified by their indexes.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +11,9 @@ use crate::placement::zone_limit;
 use crate::weight::to_units;
 use crate::{MAX_REPLICAS, RingError};
 
-/// Smaller shards count as this large, so that they are balanced by their number.
+/// The minimum size that a shard counts as for balancing. Small shards are thus balanced by their number.
 const MIN_SHARD_BYTES: u64 = 16 << 20;
-/// Larger sizes and loads count as this large, so that no product of them overflows.
+/// The cap on sizes and loads, which keeps their products from overflowing.
 pub(super) const MAX_AMOUNT: u64 = 1 << 50;
 
 pub(super) struct NodeLayout {
@@ -43,7 +44,7 @@ impl NodeLayout {
 
 pub(super) struct GroupLayout<'a> {
     pub input: &'a Group,
-    /// The size that one replica counts as for balancing.
+    /// The size of one replica, as counted for balancing.
     pub size: u128,
     /// The voters before the plan.
     pub before: Vec<usize>,
@@ -133,13 +134,13 @@ impl<'a> Layout<'a> {
         }
         let nodes: usize = staying.iter().sum();
         let wanted = match input.kind {
-            // With so few nodes staying, the shards can't move off the leaving nodes anyway. So shrinking the meta
-            // group to a single voter would add risk and gain nothing.
+            // With so few nodes staying, the shards can't move off the leaving nodes anyway. So keep the meta group's
+            // voters: shrinking it to a single voter would add risk and gain nothing.
             GroupKind::Meta if nodes < cluster.replication_factor.min(3) => voters.len(),
             GroupKind::Meta => self.meta_voters(&voters, staying, cluster.resize_meta),
             GroupKind::Shard => cluster.replication_factor,
-            // A cluster from version 0.5.0 has three voters in the rules group whatever the factor, and an upgrade must
-            // not remove copies.
+            // A cluster that was created by version 0.5.0 has three voters in the rules group, whatever its replication
+            // factor. Keep them, because an upgrade must not remove copies.
             GroupKind::Other => cluster.replication_factor.max(voters.len().min(nodes).min(3)),
         };
         let group = self.groups.len();
@@ -168,8 +169,8 @@ impl<'a> Layout<'a> {
         let odd = (1..=max).rfind(survives_a_zone).unwrap_or(max);
         let all_stay = voters.iter().all(|&node| self.nodes[node].leaves.is_none());
         let one_is_lost = voters.iter().any(|&node| self.nodes[node].health == Health::Lost);
-        // Two voters survive the loss of a disk, and a single voter doesn't. So only a drain reduces the group to one
-        // voter.
+        // With two voters the data survives the loss of a disk, and with a single voter it doesn't. So only a drain
+        // reduces the group to one voter.
         let keeps = (all_stay && !resize) || (odd == 1 && (all_stay || one_is_lost));
         if keeps { voters.len() } else { odd }
     }

@@ -8,7 +8,7 @@ use super::layout::{Layout, MAX_AMOUNT};
 use super::model::{GroupKind, LeaderChange};
 use super::shares::{Directions, Usage};
 
-/// Shards with fewer active series count as having this many, so that they are balanced by their number.
+/// The minimum load that a shard counts as, in active series. Shards with few series are thus balanced by their number.
 const MIN_LOAD: u64 = 10_000;
 /// A leader moves only if the old or the new node deviates from its share by more than this.
 const TOLERANCE_PERCENT: u128 = 10;

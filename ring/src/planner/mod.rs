@@ -27,8 +27,7 @@ use rebalance::Scope;
 pub fn plan(cluster: &Cluster) -> Result<Plan, RingError> {
     let mut layout = Layout::new(cluster)?;
     let mut blocked = voters::restore(&mut layout);
-    // The right balance depends on whether a node that is down comes back, so nothing is copied for balance until that
-    // is known.
+    // Don't rebalance while a node with shards is down, because the right balance depends on whether it comes back.
     let rebalances = cluster.rebalance && layout.are_all_holders_up();
     if rebalances {
         blocked.extend(voters::spread_over_zones(&mut layout));

@@ -60,7 +60,7 @@ pub enum GroupKind {
     Other,
 }
 
-/// A Raft group. Its replicas are named by their nodes.
+/// A Raft group. Its replicas are identified by the ids of their nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
     /// The id of the group.
@@ -134,7 +134,7 @@ pub struct LeaderChange {
     pub to: u64,
 }
 
-/// Why voters change, the most urgent first.
+/// The reasons for a change of voters, the most urgent first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reason {
     /// A voter is on a node that is lost, or that is both draining and down.
@@ -147,7 +147,7 @@ pub enum Reason {
     Balance,
 }
 
-/// A change that a group needs and can't get.
+/// A change that a group needs, but that can't be made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Blocked {
     /// The group.
@@ -194,7 +194,7 @@ pub enum Obstacle {
          disks and logs of these nodes, or add a node"
     )]
     Stalled,
-    /// The group can't commit the change, or could commit nothing after it.
+    /// The group has no quorum to commit the change, or would have no quorum after it.
     #[error("too few of the group's voters are up to change its members; start the nodes that are down")]
     NoQuorum,
 }

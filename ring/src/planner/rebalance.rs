@@ -59,8 +59,8 @@ fn best_move(layout: &Layout, mut sources: Vec<usize>, to: usize, scope: Scope) 
     fuller.find_map(|from| Some((best_shard(layout, from, to, scope)?, from)))
 }
 
-/// Returns the largest shard whose move takes neither node past its share, or else the smallest shard whose move
-/// improves the balance.
+/// Returns the largest shard that can move without taking `from` below its share or `to` above its share. If there is
+/// none, returns the smallest shard whose move improves the balance.
 fn best_shard(layout: &Layout, from: usize, to: usize, scope: Scope) -> Option<usize> {
     let source = layout.nodes[from].usage;
     let target = layout.nodes[to].usage;
@@ -88,13 +88,14 @@ fn may_move(layout: &Layout, shard: usize, from: usize, to: usize, scope: Scope)
     let placed = &layout.groups[shard];
     let target = &layout.nodes[to];
     let is_planned = !placed.has_data_on(from);
-    // A move with a more urgent reason must not wait for a copy that only serves the balance.
+    // Leave a group alone if it has a more urgent reason to change, because that change must not wait for a copy that
+    // only serves the balance.
     let is_free =
         scope == Scope::AllReplicas && placed.reason.is_none() && placed.voters.len() == placed.wanted;
     // A full disk stops writes, so balancing leaves the target enough free space to grow by a quarter.
     let needed = u128::from(placed.input.bytes) + (target.bytes + u128::from(placed.input.bytes)) / 4;
-    // If a shard has a voter on a full disk, it needs its other voters for a majority that can still write. So the
-    // voter on the full disk has to move first.
+    // If a shard has a voter on a full disk, its other voters are needed to form a majority that can still write. So
+    // don't move them until the voter on the full disk has moved.
     let is_full = |node: &usize| layout.nodes[*node].is_full;
     let is_needed = !is_full(&from) && placed.voters.iter().any(is_full);
     (is_planned || (is_free && !is_needed))

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_sorting::Order as _;
 
-/// The fill of a node that holds exactly its share.
+/// The value of `Usage::fill` for a node that holds exactly its share.
 const FULL: u128 = 1 << 32;
 
 /// The amount of bytes or load that a node holds, and the amount that it should hold.
@@ -15,12 +15,12 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    /// What the node holds, relative to its share.
+    /// Returns the ratio of what the node holds to its share, scaled so that `FULL` means 1.
     pub(super) fn fill(self) -> u128 {
         self.fill_with(0)
     }
 
-    /// Like `fill`, if the node also held `more`.
+    /// Returns what `fill` would be if the node held `more` in addition.
     pub(super) fn fill_with(self, more: u128) -> u128 {
         (self.held + more) * FULL / self.share.max(1)
     }
@@ -32,9 +32,9 @@ impl Usage {
 
     /// Whether moving `size` from this node to `to` improves the balance between the two.
     ///
-    /// The fills are compared as if 60 % of `size` had moved. With 50 %, the test would pass exactly if the move lowers
-    /// the sum of held² / share, so any series of such moves ends. The extra 10 % keeps a small change of sizes from
-    /// making the opposite move worthwhile.
+    /// The fills are compared as if 60 % of `size` had moved. With 50 %, the test would pass exactly when the move
+    /// lowers the sum of held² / share, which guarantees that a series of such moves terminates. The extra 10 % is
+    /// hysteresis: it keeps a small change of sizes from making the opposite move worthwhile.
     pub(super) fn gains_by_giving(self, to: Usage, size: u128) -> bool {
         let margin = size * 6 / 10;
         let held = self.held.saturating_sub(margin);
@@ -98,7 +98,7 @@ pub(super) fn divide(holders: &[Holder], one_copy: u128, copies: usize, zone_lim
 }
 
 /// Divides `total` by weight among the holders in `among`, giving none more than `cap`. `among` must list the heaviest
-/// first, because what exceeds a holder's cap goes to those after it.
+/// holder first, because the amount above a holder's cap is passed on to the holders after it.
 fn divide_among(holders: &[Holder], among: &[usize], mut total: u128, cap: u128, shares: &mut [u128]) {
     let mut units: u128 = among.iter().map(|&index| u128::from(holders[index].units)).sum();
     for &index in among {

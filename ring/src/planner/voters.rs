@@ -56,7 +56,8 @@ pub(super) fn spread_over_zones(layout: &mut Layout) -> Vec<Blocked> {
     blocked
 }
 
-/// Returns the groups by descending size. Large groups are placed first, and the small ones even out what is left.
+/// Returns the groups by descending size. Large groups are placed first, so that the small ones can even out the
+/// remaining imbalance.
 fn largest_first(layout: &Layout) -> Vec<usize> {
     let mut groups: Vec<usize> = (0..layout.groups.len()).collect();
     groups.order_by_key(|&group| Reverse(layout.groups[group].size));
@@ -143,8 +144,8 @@ fn grow(layout: &mut Layout, group: usize) -> Result<(), Blocked> {
             added.push(node);
         });
     }
-    // If the group can't reach its full size, avoid an even number of voters, which tolerates no more failures than the
-    // odd number below it. The last added node becomes a learner instead.
+    // If the group can't reach its full size, avoid an even number of voters, because it tolerates no more failures
+    // than one voter fewer would. Make the last added node a learner instead.
     if outcome.is_err()
         && layout.groups[group].voters.len().is_multiple_of(2)
         && let Some(node) = added.pop()
@@ -171,7 +172,7 @@ fn target(layout: &Layout, group: usize, reason: Reason) -> Result<usize, Obstac
     let placed = &layout.groups[group];
     let staying = || (0..layout.nodes.len()).filter(|&node| layout.nodes[node].leaves.is_none());
     let mut nodes: Vec<usize> = staying().filter(|node| !placed.voters.contains(node)).collect();
-    // A missing copy is worse than two copies in a zone, so only a repair may crowd a zone.
+    // Only a repair may exceed a zone's limit, because a missing copy is worse than two copies in one zone.
     nodes.retain(|&node| reason == Reason::Repair || layout.zone_has_room(group, node));
     if nodes.is_empty() {
         return Err(Obstacle::TooFewNodes {
