@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::crates::{IMPORTS, folder_of, items, members, metadata, text};
 use crate::repository::shown;
 
-/// Third-party crates, each with the crates of ours that may depend on it. A trailing `*` stands for any ending.
+/// Third-party crates, each with the only crates of ours that may depend on it. A trailing `*` is a wildcard.
 const ONLY: &[(&str, &[&str])] = &[
     ("openraft", &["raft-log"]),
     ("openraft-rt*", &["virtual-time"]),
@@ -146,7 +146,7 @@ const ONLY: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Crates that stay free of a runtime and of the network, whatever they depend on.
+/// Crates that must not depend on an async runtime or on the network, even indirectly.
 const SYNCHRONOUS: &[&str] = &[
     "yaml",
     "series",
@@ -205,7 +205,8 @@ fn crates_import_each_other_in_no_cycle() {
     }
 }
 
-/// The folders at the top of the tree, from the lowest to the highest. Those of one layer may import each other.
+/// The top-level folders, grouped into layers from the lowest to the highest. Folders of the same layer may import each
+/// other.
 const LAYERS: &[&[&str]] = &[
     &["model", "proto"],
     &["lib", "query"],
@@ -215,7 +216,8 @@ const LAYERS: &[&[&str]] = &[
     &["jepsen-like-tests", "bench", "scripts"],
 ];
 
-/// The layer of a crate. Those of `test-support` have none, because the tests of all layers import them.
+/// Returns the layer of a crate. The crates in `test-support` have no layer, because the tests of all layers import
+/// them.
 fn layer_of(name: &str) -> Option<usize> {
     let folder = shown(&folder_of(name));
     let top = folder.split('/').next().unwrap();
@@ -270,7 +272,7 @@ fn the_server_and_the_commands_do_not_import_each_other() {
     }
 }
 
-/// Otherwise a change to a receiver would rebuild the crates of both paths.
+/// If they did, a change to a receiver would rebuild the crates of both paths.
 #[test]
 fn the_write_path_and_the_read_path_do_not_depend_on_alerting() {
     for name in ["api", "config", "cluster", "write", "read"] {
@@ -278,7 +280,8 @@ fn the_write_path_and_the_read_path_do_not_depend_on_alerting() {
     }
 }
 
-/// Otherwise a change to the engine would rebuild nearly every crate. `promql` has the syntax and the values.
+/// If they did, a change to the engine would rebuild nearly every crate. They can use `promql`, which has the syntax
+/// and the values.
 #[test]
 fn libraries_and_the_cluster_do_not_depend_on_the_query_engine() {
     for name in [

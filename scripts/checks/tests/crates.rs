@@ -1,4 +1,4 @@
-//! Our crates: what each imports, and what Cargo says of them.
+//! Lists our crates, with their imports and their Cargo metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

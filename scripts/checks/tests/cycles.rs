@@ -1,7 +1,7 @@
 //! Checks that the files of a crate don't import each other in a cycle. Tests are exempt.
 //!
-//! A module may use what its ancestors define, although they use the module. An item that an ancestor only re-exports
-//! counts as an import from the module that defines it.
+//! A module may use the items that its ancestors define, even though the ancestors also use the module. An item that an
+//! ancestor only re-exports counts as an import from the module that defines it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

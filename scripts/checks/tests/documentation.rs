@@ -45,7 +45,7 @@ fn is_path(span: &str, folders: &BTreeSet<String>) -> bool {
 fn folders() -> BTreeSet<String> {
     let entries = std::fs::read_dir(root()).unwrap().map(|entry| entry.unwrap());
     let folders = entries.filter(|entry| entry.path().is_dir());
-    // Data and build output are no part of the repository.
+    // Leave out data and build output, which are not part of the repository.
     folders
         .map(|entry| entry.file_name().to_string_lossy().into_owned())
         .filter(|name| name != "target" && name != "data" && name != ".git")
@@ -152,7 +152,8 @@ fn documents_show_each_recipe_for_a_log_shipper_as_it_is() {
     }
 }
 
-/// Names in the first column of the tables: `| `a`, `b` | what for |`.
+/// Returns the names in the first column of all tables. A cell may have several names in backticks, separated by
+/// commas.
 fn first_columns(text: &str) -> BTreeSet<&str> {
     let cells = text
         .lines()
@@ -196,7 +197,7 @@ fn code() -> String {
     sources.iter().map(|path| read(path)).collect()
 }
 
-/// Words like `RFT-4`.
+/// Returns the invariant ids in a text, such as `RFT-4`.
 fn invariant_ids(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || c == '-'));
     let known = [
@@ -236,7 +237,7 @@ fn named_make_targets_exist() {
     for (document, text) in documents() {
         for line in text.lines() {
             for part in line.split("make ").skip(1) {
-                // Only commands: at the start of a line of a block, or right after a backtick.
+                // Check only real commands, in which `make` begins a line or directly follows a backtick.
                 let command = line.starts_with("make ") || line.contains("`make ");
                 let target = part
                     .split(|c: char| !(c.is_ascii_alphanumeric() || c == '-'))

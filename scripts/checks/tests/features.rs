@@ -1,5 +1,5 @@
-//! One build serves `make run`, `make test`, the tests of one crate and the tools. Cargo compiles a dependency again for
-//! each set of its features, and with it all crates above it.
+//! Checks that one build serves `make run`, `make test`, the tests of one crate and the tools. That requires equal
+//! features: Cargo compiles a dependency again for each set of its features, and also all crates that depend on it.
 
 use std::collections::BTreeSet;
 

@@ -32,7 +32,7 @@ impl Machine {
         std::fs::write(path, text).unwrap();
     }
 
-    /// Makes a command print this text. Bash reads the function from `BASH_ENV`.
+    /// Replaces a command by a Bash function that prints `output`. Bash reads the function from `BASH_ENV`.
     fn command(&self, name: &str, output: &str) {
         let defined = std::fs::read_to_string(self.0.path().join("commands")).unwrap_or_default();
         self.write("commands", &format!("{defined}{name}() {{ echo '{output}'; }}\n"));

@@ -19,11 +19,11 @@ const LICENCES: &[&str] = &[
     "Zlib",
 ];
 
-/// Whether the list satisfies an SPDX expression. `A/B` is an old way to write `A OR B`.
+/// Whether the licences in `LICENCES` satisfy an SPDX expression. `A/B` is an old way to write `A OR B`.
 fn allowed_licence(expression: &str) -> bool {
     let expression = expression.replace('/', " OR ").replace(['(', ')'], " ");
     let known = |id: &str| LICENCES.contains(&id.split_whitespace().collect::<Vec<_>>().join(" ").as_str());
-    // Every expression in use is a conjunction of choices, so the brackets can be ignored.
+    // Every expression in use has the form `(A OR B) AND (C OR D)`, so the brackets can be ignored.
     expression
         .split(" AND ")
         .all(|choice| choice.split(" OR ").any(known))

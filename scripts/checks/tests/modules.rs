@@ -8,7 +8,8 @@ use crate::tokens::{bracketed, is_name, tokens};
 
 /// The keywords that come before the name of a new item.
 const DEFINERS: &[&str] = &["struct", "enum", "trait", "type", "fn", "const", "static"];
-/// How many imports of imports are followed. It ends the search where two modules import `*` from each other.
+/// The maximum length of a chain of imports that is followed. The limit ends the search if two modules import `*` from
+/// each other.
 const MAX_HOPS: usize = 8;
 
 /// The segments of a path like `crate::a::B`.
@@ -118,8 +119,9 @@ impl Modules {
         self.parse(own, &tokens(&source), &folder);
     }
 
-    /// Returns the module that `user` depends on by naming `path`, and the item that it takes from there. This is
-    /// usually the last module in the path. But imports of `user` and of its ancestors are followed to their source.
+    /// Returns the module on which the module `user` depends by using `path`, and the item that it takes from there.
+    /// This is usually the last module in the path. But if the path goes through an import in `user` or in one of its
+    /// ancestors, the import is followed to its source.
     pub(crate) fn source(&self, user: usize, path: &[String]) -> Option<(usize, Option<String>)> {
         self.follow(user, user, path, MAX_HOPS)
     }
@@ -139,7 +141,8 @@ impl Modules {
             "crate" => Some(0),
             "self" => Some(at),
             "super" => module.parent,
-            // A function may have the name of a module, so only a longer path is sure to mean the module.
+            // A function may have the same name as a module. So a name is certain to mean the module only if more
+            // segments follow it.
             _ if rest.is_empty() && module.defined.contains(name) => None,
             _ => module.children.get(name).copied(),
         };

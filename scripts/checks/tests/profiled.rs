@@ -1,10 +1,12 @@
-//! A release build takes hours, so this tests only the steps before the first call of the compiler.
+//! Tests `scripts/profiled.sh`. A release build takes hours, so only the steps before the first call of the compiler
+//! are tested.
 
 use std::process::Command;
 
 use crate::repository::{cargo, read, root};
 
-/// Bash functions in place of the programs. They end the script with status 0 where it would compile Quorate.
+/// Bash functions that replace the programs which the script calls. They end the script with status 0 at the point
+/// where it would compile Quorate.
 const MOCKS: &str = r#"
 profdata() { rustc -vV | sed -n 's/^LLVM version:/LLVM version/p'; }
 scripts/cargo.sh() { [[ $1 != rustc ]] || exit 0; }
@@ -25,7 +27,7 @@ fn a_release_optimises_every_cold_crate() {
     assert!(output.status.success(), "{output:?}");
 
     let file = directory.path().join("profiled/settings.toml");
-    // Cargo refuses a file that names a crate twice.
+    // Let Cargo read the settings, which fails if they name a crate twice.
     cargo(&["--config", file.to_str().unwrap(), "locate-project"]);
     let settings = read(&file);
     assert!(!settings.contains("opt-level = 0"), "{settings}");

@@ -64,7 +64,7 @@ pub(crate) struct Package {
 
 /// A library or a program.
 pub(crate) struct Target {
-    /// Cargo's word: `lib`, `bin`, `test`, `example`, `bench` or `custom-build`.
+    /// The kind of target as Cargo names it: `lib`, `bin`, `test`, `example`, `bench` or `custom-build`.
     pub(crate) kind: String,
     pub(crate) root: PathBuf,
     pub(crate) runs_tests: bool,

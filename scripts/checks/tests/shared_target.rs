@@ -28,7 +28,7 @@ fn cargo_in(folder: &Path, target: &Path, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-/// Makes a checkout whose program prints `name`, and ends when its input does.
+/// Makes a checkout whose program prints `name`, and exits when its standard input is closed.
 fn checkout(parent: &Path, name: &str) -> PathBuf {
     let folder = parent.join(name);
     let manifest = "[package]\nname = \"same\"\nversion = \"1.0.0\"\nedition = \"2024\"\n[workspace]\n";
@@ -97,7 +97,7 @@ fn a_checkout_waits_for_the_commands_of_another_one_but_not_for_its_own() {
     assert!(first_line(waiting.stderr.as_mut().unwrap()).starts_with("Waiting for another command"));
     assert_eq!(cargo_in(&one, &target, RUN), "one");
 
-    // Waiting for a child closes its input.
+    // `wait` closes the child's standard input, which makes the program exit.
     assert!(running.wait().unwrap().success());
     assert_eq!(waiting.wait_with_output().unwrap().stdout, b"other\n");
 }
@@ -124,7 +124,7 @@ fn cargo_ends_with_the_script_that_holds_its_lock() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    // The program would end by itself if its input were closed.
+    // Keep the program's standard input open, so that it doesn't exit by itself.
     let _input = running.stdin.take();
     let mut output = running.stdout.take().unwrap();
     assert_eq!(first_line(&mut output), "one");

@@ -78,10 +78,11 @@ fn no_test_program_is_empty() {
     assert!(empty.is_empty(), "set `test = false` for {empty:#?}");
 }
 
-/// A file that is compiled from another crate would be an import that the manifest doesn't show.
+/// Compiling a file of another crate would create a dependency that the manifest doesn't show.
 #[test]
 fn no_crate_compiles_a_file_of_another() {
-    // Users get the example from the client's crate, and only the tests of `node` have a server to run it against.
+    // The only exception. The example belongs in the client's crate, where users find it, but only the tests of `node`
+    // have a server to run it against.
     const EXAMPLE: &str = "client/examples/write_and_query.rs";
     let packages = packages();
     for package in &packages {

@@ -1,7 +1,8 @@
 //! Rust source as names and punctuation, without comments and literals. That is enough to follow imports, and a full
 //! parser would take a minute to compile.
 
-/// Names, `::`, and single characters of punctuation. A string is one token, with its quotes.
+/// Splits source code into names, `::` and single characters of punctuation. A string is one token, including its
+/// quotes.
 pub(crate) fn tokens(mut source: &str) -> Vec<&str> {
     let mut found = Vec::new();
     loop {

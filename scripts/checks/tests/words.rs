@@ -46,7 +46,7 @@ fn retired_words_are_not_used() {
             let line = text
                 .lines()
                 .position(|line| retired(line).contains(&(word, replacement)));
-            // If no single line has the phrase, it spans a line break.
+            // If no single line has the phrase, it spans a line break, so report only the file.
             let location = line.map_or(file.clone(), |line| format!("{file}:{}", line + 1));
             found.push(format!("{location}: instead of \"{word}\", write {replacement}"));
         }

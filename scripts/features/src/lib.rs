@@ -1,4 +1,4 @@
-//! Gives a build of a few crates the features that dependencies have in the program.
+//! Makes a build of a few crates use the same features of dependencies as the build of the whole program.
 //!
 //! Cargo chooses features by the packages that a command names, and compiles a dependency again for each choice. This
 //! crate depends on the program and has no tests. So `cargo test --package quorate-storage --package quorate-features`
