@@ -16,7 +16,7 @@ pub enum StorageError {
         shard: u32,
         /// What was being done.
         action: &'static str,
-        /// What the lower layer said.
+        /// The error message from RocksDB or the operating system.
         detail: String,
     },
     /// Stored bytes are damaged.
@@ -29,7 +29,7 @@ pub enum StorageError {
         /// What is wrong with the row or file.
         detail: String,
     },
-    /// A committed entry cannot be read. Applying further would diverge.
+    /// A committed entry can't be decoded. Applying further entries would make the replica diverge.
     #[error("shard {shard}: entry {index} of the log cannot be applied: {cause}")]
     Entry {
         /// The shard.
@@ -47,7 +47,7 @@ pub enum StorageError {
         /// The first failure.
         reason: String,
     },
-    /// The caller broke the order of calls.
+    /// The caller has called methods in an order that isn't allowed.
     #[error("shard {shard}: {detail}")]
     Misuse {
         /// The shard.
@@ -68,12 +68,12 @@ pub enum StorageError {
     Archive {
         /// The shard.
         shard: u32,
-        /// The day, or the first and the last.
+        /// The affected day, or the first and the last of several days.
         days: String,
         /// Why the archive can't be read.
         cause: ArchiveError,
     },
-    /// A snapshot's bytes do not fit together.
+    /// A snapshot's bytes are malformed or inconsistent.
     #[error("shard {shard}: the received snapshot is damaged: {detail}; it has to be sent again")]
     Snapshot {
         /// The shard.

@@ -158,7 +158,8 @@ impl Store {
             let mut rows = range_iterator(&self.db, key.shard, &rest)?;
             rows.seek(&rest.from);
             match rows.status().map_err(failed()) {
-                // The blocks after a damaged RocksDB data block can't be listed, so their files are deleted together.
+                // The blocks after a damaged RocksDB data block can't be listed one by one. Leave their files to the
+                // caller, which deletes the rest together.
                 Err(error) if error.is_damage() => return Ok(ControlFlow::Continue(())),
                 status => status?,
             }
@@ -179,7 +180,7 @@ impl Store {
     }
 }
 
-/// What a replica has in a column family.
+/// Returns the range of all rows that a replica has in a column family.
 fn all_rows(key: ReplicaKey, cf: &'static str) -> RowRange {
     RowRange {
         cf,

@@ -185,7 +185,7 @@ impl Group {
     }
 }
 
-/// Three series over five days, of which three are due.
+/// Returns a group with three series over five days. Three of the days are due for the archive.
 fn five_days(replicas: usize) -> Group {
     let mut group = Group::new(replicas);
     for series in 0..3 {
@@ -359,7 +359,8 @@ fn closed_days_take_only_backfill_and_an_archived_sample_never_changes() {
 fn apply_finds_the_same_whether_or_not_a_replica_has_flushed_a_listed_day() {
     let mut group = five_days(2);
     group.back_up();
-    // The second replica had all samples in memory. `append` compares the outcomes.
+    // The second replica still had all samples in memory. In the writes below, `append` asserts that both replicas have
+    // the same outcomes.
     assert_eq!(group.try_read(1, (i64::MIN, i64::MAX)).unwrap(), group.read());
     group.import(0, 20..30, 2.0);
     group.import(OF_HISTOGRAMS, 20..30, 2.0);
@@ -424,7 +425,8 @@ fn expired_samples_leave_the_archive() {
     group.append(encode_retentions_entry(group.now_ms, &retentions));
     group.pass(2 * HOUR);
     assert_eq!((group.back_up(), group.back_up()), (1, 0));
-    // `clean_tombstones` deletes the rest, which only the archive has.
+    // The remaining expired samples are only in the archive. `expired_before` must report them, so that
+    // `clean_tombstones` deletes them.
     let cut_ms = group
         .shard(0)
         .expired_before(TENANT, 4 * DAY as u64, group.now_ms);

@@ -8,7 +8,7 @@ use quorate_storage::{Child, LogPosition, Needed, Seed, Split};
 use crate::resuming::{assert_copy, delete, noise, three_days, write};
 use crate::support::{Node, Replica};
 
-/// Small, so that sections are read in several pieces.
+/// The number is small, so that sections are read in several pieces.
 const ROWS_PER_PIECE: usize = 3;
 
 type Row = (Vec<u8>, Vec<u8>);

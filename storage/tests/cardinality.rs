@@ -7,7 +7,7 @@ use quorate_storage::{
     encode_write_entry,
 };
 
-/// One sample of each series at a time.
+/// Writes one sample to each series, with the timestamp `at_ms`.
 fn write(shard: &Shard, index: u64, tenant: &str, series: &[(&str, &str)], at_ms: i64) {
     let mut part = PartBuilder::new(tenant, 1);
     for (metric, instance) in series {
@@ -145,7 +145,8 @@ fn churn_names_what_came_and_went() {
 fn chunks_are_counted_by_codec() {
     let disk = Disk::new();
     let node = disk.open();
-    // 100 scrapes of ten whole numbers and ten with two decimals, then 10 more of them.
+    // Write ten series of whole numbers and ten series with two decimals: 100 scrapes in the first entry, and 10 more
+    // in the second.
     for (index, scrapes) in [(1, 0..100), (2, 100..110)] {
         let mut part = PartBuilder::new("acme", 1);
         for series in 0..20i32 {

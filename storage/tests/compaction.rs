@@ -9,7 +9,7 @@ use quorate_storage::{
 };
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
-/// A moment after midnight, so that an hour of samples lies in one bucket.
+/// One hour after midnight, so that the samples of a test lie in one bucket.
 const MORNING_MS: i64 = BASE_MS - BASE_MS % DAY_MS + 3600 * 1000;
 
 /// Applies samples of a few series at `times`, which may be out of order.
@@ -183,7 +183,7 @@ fn what_is_written_during_a_merge_stays() {
     let node = disk.open();
     fill(&node, 4);
     let merged = node.compact().unwrap();
-    // A flush, with samples between those that are merged.
+    // Flush during the merge, with some samples whose timestamps lie between those of the merged samples.
     write(
         &node,
         (0..40).map(|step| MORNING_MS + 4 * 600_000 + step * 15_000),

@@ -61,7 +61,7 @@ fn a_new_sum_begins_with_a_zero_at_its_start() {
     };
     let deltas = [
         (0, 0, 2 * HOUR_MS, Delta::Float(1.0)),
-        // A retry and a later delta add no zero.
+        // Neither a retry nor a later delta adds another zero sample.
         (0, 0, 2 * HOUR_MS, Delta::Float(1.0)),
         (0, 10, 5, Delta::Float(2.0)),
         (1, 0, 60_000, Delta::Histogram(&histogram)),

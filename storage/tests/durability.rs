@@ -64,7 +64,7 @@ fn a_damaged_meta_row_refuses_to_open() {
 fn rot_in_the_files_of_the_database_is_called_damage() {
     let disk = Disk::new();
     fill(&disk.open(), 20, true);
-    // What was written last goes from the database's log into files.
+    // Reopen the database, which moves the latest writes from its log into SST files.
     drop(disk.open());
     let files = std::fs::read_dir(disk.dir.path().join("db")).unwrap();
     let tables = files.map(|file| file.unwrap().path());
@@ -321,7 +321,7 @@ fn rows_of_a_flush_cut_off_by_a_crash_are_deleted() {
         fill(&node, 50, false);
         let pending = node.shard.begin_flush().unwrap().unwrap();
         assert!(!disk.is_empty(&node, quorate_storage::CF_CHUNKS));
-        // The rows of the flush never become durable.
+        // Drop the flush, so that its meta row never becomes durable.
         drop(pending);
     }
     let node = disk.open();

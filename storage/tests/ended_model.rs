@@ -105,7 +105,7 @@ struct World {
     now_ms: i64,
     of_all: Retention,
     own: Retention,
-    /// By tenant and series, all that is kept.
+    /// All samples that are kept, by tenant and series.
     kept: BTreeMap<(usize, usize), Samples>,
     ids: BTreeMap<(usize, usize), u64>,
 }

@@ -29,7 +29,8 @@ fn metadata(help: &str) -> Metadata {
     }
 }
 
-/// Two series with a sample and some exemplars each, and a metric that is described twice.
+/// Returns an entry with two series, each with a sample and some exemplars, and with two descriptions of the same
+/// metric.
 fn entry() -> bytes::Bytes {
     let mut part = PartBuilder::new("acme", 1);
     for series in 0..2 {
@@ -242,7 +243,7 @@ fn exemplars_go_with_retention_and_none_is_taken_beyond_the_bounds_of_time() {
         .flat_map(|series| &series.exemplars)
         .map(|e| e.timestamp_ms);
     assert_eq!(times.collect::<Vec<_>>(), [BASE_MS + 1, BASE_MS + 1]);
-    // The exemplars of retired series go with them.
+    // Exemplars are removed when their series is retired.
     let much_later = now_ms + 2 * retention;
     apply(&node, &encode_write_entry(much_later, &[]));
     assert_eq!(node.shard.stats().series, 0);
@@ -253,7 +254,8 @@ fn exemplars_go_with_retention_and_none_is_taken_beyond_the_bounds_of_time() {
 
 #[derive(Clone, Debug)]
 enum Op {
-    /// Tenant; series, timestamp and value of exemplars; families.
+    /// Writes exemplars and metadata. The fields are the tenant, the exemplars (series, timestamp and value), and the
+    /// metric families.
     Write(bool, Vec<(usize, i64, u8)>, Vec<(u8, u8)>),
     Limits(u64, u64),
     Delete(usize, i64, i64),
@@ -369,7 +371,7 @@ impl Pair {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
-    // STO-19.
+    // Checks STO-19.
     #[test]
     fn a_replica_that_flushes_restarts_and_installs_is_as_one_that_only_applies(
         ops in proptest::collection::vec(ops(), 1..25)

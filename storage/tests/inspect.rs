@@ -103,7 +103,7 @@ fn any_missing_row_is_found() {
     assert_eq!(verify(&node).problems_total, 0);
 }
 
-/// The rows of timestamps are intact, but belong to another block.
+/// A row of timestamps is overwritten with that of another block, so its checksum is still correct.
 #[test]
 fn timestamps_in_the_wrong_place_are_found() {
     let disk = Disk::new();

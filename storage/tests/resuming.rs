@@ -153,7 +153,8 @@ fn a_piece_that_the_staging_row_does_not_describe_is_deleted_at_a_restart() {
     let described = copy.node.shard.staged_rows().unwrap().description;
     send(&source.node, &copy.node, 4);
     {
-        // A crash between the ingestion of pieces and the write of the staging row leaves this state.
+        // Put the earlier staging row back. This simulates a crash between the ingestion of pieces and the write of the
+        // staging row.
         let family = copy.node.db.cf_handle(CF_SHARD_META).unwrap();
         let mut rows = copy.node.db.raw_iterator_cf(&family);
         rows.seek_to_first();

@@ -74,7 +74,7 @@ impl World {
 fn churn_leaves_nothing_behind() {
     let disk = Disk::new();
     let mut world = World::on(&disk, 0);
-    // One series stays, thousands come and go.
+    // One series gets samples in every round, while thousands of others come and go.
     let block = 3_000;
     let mut last_id = 0;
     for round in 0..8i64 {

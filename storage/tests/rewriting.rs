@@ -58,7 +58,8 @@ fn merge(replica: &Replica, day: i64) -> Option<CompactedBlock> {
         .unwrap()
 }
 
-/// Flushes, and compacts the days that wait. Returns the days that were rewritten, counted from the first day.
+/// Flushes, and compacts the days that are waiting for a rewrite. Returns the days that were rewritten, counted from
+/// the first day.
 fn round(replica: &Replica, urgency: Urgency) -> Vec<i64> {
     let node = &replica.node;
     node.flush();

@@ -25,7 +25,7 @@ fn write(replica: &mut Replica, now_ms: i64, series: std::ops::Range<usize>, sam
             part.sample(ordinal, now_ms - samples + step, f64::from_bits(noise >> 2));
         }
         part.histogram(ordinal, now_ms, &Histogram::default());
-        // A series with an exemplar doesn't end.
+        // Only the later series get an exemplar, because a series with an exemplar never ends.
         if now_ms >= LATER_MS {
             part.exemplar(ordinal, now_ms, 0.5, &Labels::empty());
         }
@@ -109,7 +109,8 @@ fn damage_that_a_reader_finds_during_a_scrub_is_not_forgotten() {
     let node = &replica.node;
     let cf = node.db.cf_handle(CF_CHUNKS).unwrap();
     let (key, intact) = rows(node, CF_CHUNKS).remove(0);
-    // The row is intact whenever the first scrub reads it, as if that scrub had passed it before the damage.
+    // Damages the row, lets a second scrub find that, and repairs the row. To the first scrub, this looks like damage
+    // in a row that it has already checked.
     let find_damage = || {
         node.db.put_cf(&cf, &key, b"damaged").unwrap();
         assert!(scrub(&node.shard).unwrap_err().is_damage());
@@ -229,7 +230,7 @@ fn a_replica_whose_first_blocks_are_rotten_is_listed_and_erased_and_keeps_no_oth
         std::fs::write(file, bytes).unwrap();
     }
     assert!(scrub(&node.shard).unwrap_err().is_damage());
-    // The keys of this replica come just before the damage.
+    // This other replica must still open, although its keys come just before the damaged ones.
     node.store.open_shard(1, 4).unwrap();
     assert_eq!(node.store.stored_replicas().unwrap(), [(1, 5)]);
     assert!(

@@ -180,7 +180,7 @@ fn label_values(shard: &Shard) -> Vec<(&'static str, String)> {
     TENANTS.into_iter().flat_map(of_tenant).collect()
 }
 
-/// Does what a node does in the background.
+/// Runs the flushes and compactions that a node does in the background.
 fn compact_unasked(replica: &Replica) {
     let node = &replica.node;
     let shard = &replica.node.shard;

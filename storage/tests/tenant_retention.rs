@@ -43,7 +43,7 @@ fn op() -> impl Strategy<Value = Op> {
 struct World {
     replica: Replica,
     now_ms: i64,
-    /// By tenant: own retention, and the watermark, which never goes back.
+    /// Each tenant's own retention. `watermarks` has each tenant's watermark, which never goes back.
     retentions: BTreeMap<usize, i64>,
     watermarks: [i64; 3],
     samples: BTreeMap<(usize, usize), BTreeMap<i64, u64>>,

@@ -70,7 +70,8 @@ fn read(replica: &Replica) -> Vec<SampleColumns> {
     samples.collect()
 }
 
-/// The timestamps of the series of [`write`], which must all have the same.
+/// Returns the timestamps of the series that [`write`] writes to, and asserts that all of these series have the same
+/// timestamps.
 fn timestamps(replica: &Replica) -> Vec<i64> {
     let all: Vec<Vec<i64>> = read(replica)
         .into_iter()
@@ -99,7 +100,7 @@ fn nothing_is_lost_to_a_clock_that_was_years_ahead() {
             assert_eq!(write(&mut replica, BASE_MS, *timestamp_ms).stored, 4);
         }
 
-        // A sender with the right time is not refused, and one with the wrong time isn't either.
+        // Samples are accepted both from a sender with the right time and from a sender with the wrong time.
         let wrong_ms = BASE_MS + YEARS;
         for timestamp_ms in [BASE_MS + 1, wrong_ms] {
             assert_eq!(write(&mut replica, wrong_ms, timestamp_ms).stored, 4);
@@ -161,7 +162,8 @@ fn a_longer_retention_shows_only_what_the_removal_time_has_not_reached() {
     }
 }
 
-/// The deletion begins between two expired samples. Before format level 6, the series isn't retired, but forgets its bounds.
+/// The deletion begins between two expired samples. Before format level 6, the series isn't retired, but it forgets the
+/// bounds of its timestamps.
 #[test]
 fn a_longer_retention_brings_nothing_back_of_a_deleted_series() {
     for is_flushed in [false, true] {

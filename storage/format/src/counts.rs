@@ -13,7 +13,7 @@ pub struct ExemplarAndMetadataCounts {
     pub duplicate_exemplars: u64,
     /// Exemplars that come before the last one of their series.
     pub out_of_order_exemplars: u64,
-    /// Exemplars before the retention or too far ahead.
+    /// Exemplars that were older than the retention, or too far in the future.
     pub out_of_bounds_exemplars: u64,
     /// Exemplars of series that could not be registered.
     pub orphaned_exemplars: u64,

@@ -69,7 +69,7 @@ pub enum ExemplarVerdict {
     Duplicate,
     /// The exemplar sorts before the last one of its series.
     OutOfOrder,
-    /// Before the retention, or too far ahead.
+    /// The exemplar is older than the retention, or too far in the future.
     OutOfBounds,
     /// The exemplar's series could not be registered.
     NoSeries,
@@ -167,7 +167,7 @@ impl Exemplars {
 
     /// Returns the series that have exemplars.
     pub fn series(&self) -> roaring::RoaringBitmap {
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         self.iter().map(|(_, exemplar)| exemplar.series as u32).collect()
     }
 
@@ -209,7 +209,8 @@ impl Exemplars {
             let tenant = reader.text()?;
             let ring = all.tenants.entry(tenant.into()).or_default();
             for _ in 0..reader.varint()? {
-                // Stored exemplars are in the order in which they were accepted.
+                // Exemplars were stored in the order in which they were accepted, so any verdict other than `Stored`
+                // means corruption.
                 let verdict = ring.push(StoredExemplar::decode(reader)?, u64::MAX);
                 (verdict == ExemplarVerdict::Stored).then_some(())?;
             }

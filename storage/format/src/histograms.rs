@@ -22,7 +22,8 @@ const CODEC: u8 = 1;
 pub(crate) const COLUMN_CELLS: usize = 128 * 1024;
 /// The maximum number of cells (buckets, spans and custom bounds) of one histogram.
 pub const MAX_HISTOGRAM_CELLS: usize = 16 * 1024;
-/// The cells that every histogram is charged for its count, zero count, sum and other overhead.
+/// The number of cells that every histogram counts as in addition to its own, for its count, zero count, sum and other
+/// overhead.
 const FIXED_CELLS: usize = 16;
 const _: () = assert!(FIXED_CELLS + MAX_HISTOGRAM_CELLS <= COLUMN_CELLS);
 
@@ -273,7 +274,8 @@ fn read_layout(reader: &mut Reader<'_>) -> Option<Histogram> {
 }
 
 fn read_side(reader: &mut Reader<'_>) -> Option<(Vec<Span>, Vec<f64>)> {
-    // A span takes at least two bytes, and so does the column of a bucket's counts.
+    // Bound the counts by the remaining bytes: a span takes at least two bytes, and so does the column of a bucket's
+    // counts.
     let spans = reader.varint_usize().filter(|n| *n <= reader.remaining() / 2)?;
     let spans = (0..spans)
         .map(|_| {

@@ -61,7 +61,8 @@ impl MetadataTable {
         }
         let room = known < max;
         if room {
-            // Add the tenant only now, because a tenant without families would not survive a restart.
+            // Add the tenant only together with a family, because a tenant without families would not survive a
+            // restart.
             let families = self.tenants.entry(tenant.into()).or_default();
             families.insert(row.family.into(), metadata(row));
         }

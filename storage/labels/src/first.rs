@@ -8,7 +8,7 @@ use quorate_series::Labels;
 use crate::pair_lists::PairIter;
 use crate::pairs::Pairs;
 
-/// The first label sets among the series that were offered so far.
+/// Among the series that were offered so far, the label sets that sort first.
 pub(crate) struct FirstSeries<'a, F> {
     pairs: &'a Pairs,
     pairs_of: F,
@@ -31,7 +31,7 @@ impl<'a, 'p, F: Fn(u32) -> PairIter<'p>> FirstSeries<'a, F> {
         self.found.len() >= self.limit
     }
 
-    /// Adds a series if it is among the first ones so far.
+    /// Adds a series if its labels are among those that sort first so far.
     pub(crate) fn offer(&mut self, id: u32) {
         if self.is_full() {
             let last = self.found.last_key_value();

@@ -19,8 +19,8 @@ struct Row {
     id: u32,
 }
 
-/// Returns the ids in the order of their labels. Strings are compared only to sort the distinct pairs, not for each two
-/// series.
+/// Returns the ids in the order of their labels. Strings are compared only to sort the distinct pairs. The series are
+/// then sorted by the ranks of their pairs.
 pub fn in_order<'p>(pairs: &Pairs, ids: &RoaringBitmap, pairs_of: impl Fn(u32) -> PairIter<'p>) -> Vec<u32> {
     if ids.len() < 2 {
         return ids.iter().collect();
@@ -66,7 +66,7 @@ fn number_by_order(pairs: &Pairs, numbers: &mut [PairId]) {
     }
 }
 
-/// Reduces series' labels to those that a query needs. Series that are left with the same labels share them.
+/// Reduces the labels of series to those that a query needs. Series whose reduced labels are equal share one `Labels`.
 pub struct Reduced {
     names: SmallVec<NameId, 4>,
     numbers: HashMap<SmallVec<PairId, 4>, usize>,

@@ -3,7 +3,7 @@
 use roaring::{MultiOps, RoaringBitmap};
 use smallvec::SmallVec;
 
-/// Up to this many ids are a plain list, which takes less than a bitmap.
+/// The maximum number of ids that are stored as a plain list, which takes less memory than a bitmap.
 const LIST_MAX: usize = 24;
 
 /// Builds a bitmap from ids in any order. Inserting them one by one would move the bitmap's content again and again.
@@ -32,8 +32,8 @@ pub(crate) enum Postings {
 #[derive(Debug)]
 pub(crate) struct Many {
     set: RoaringBitmap,
-    /// The newest ids, ascending and above those in `set`. They are buffered because adding them to the set one by one
-    /// would be a third of the cost of a new series.
+    /// The newest ids, ascending and above those in `set`. They are buffered, because adding them to the set one by one
+    /// would account for a third of the cost of registering a series.
     newest: SmallVec<u32, LIST_MAX>,
 }
 
@@ -84,7 +84,7 @@ impl Postings {
         self.set().map_or(0, RoaringBitmap::len) + self.list().len() as u64
     }
 
-    /// Whether `wanted` accepts any of these ids that is in `within`.
+    /// Whether any of these ids is in `within` and is accepted by `wanted`.
     pub(crate) fn any_within(&self, within: &RoaringBitmap, wanted: impl Fn(u32) -> bool) -> bool {
         // Try the newest ids first, because they are the most likely to be wanted.
         self.list().iter().any(|id| within.contains(*id) && wanted(*id))

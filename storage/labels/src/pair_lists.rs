@@ -1,4 +1,4 @@
-//! The pair numbers of every series, as varints in segments: about two bytes a label.
+//! The pair numbers of every series. They are stored as varints in segments, and take about two bytes per label.
 
 use quorate_series::varint::{Reader, put_u64};
 
@@ -24,7 +24,7 @@ pub struct PairLists {
 }
 
 impl PairLists {
-    /// Appends the pairs of the next series. `false` if the segment has no room for them.
+    /// Appends the pairs of the next series. Returns `false` if the segment has no room for them.
     #[must_use]
     #[inline]
     pub fn push(&mut self, pairs: &[PairId]) -> bool {

@@ -1,7 +1,7 @@
-//! Label pairs of one tenant, each kept once. A series refers to its pairs by number.
+//! The label pairs of one tenant. Each pair is stored once, and a series refers to its pairs by number.
 //!
-//! A pair's bytes are its part of the canonical bytes of a label set (`labels.rs`), so the canonical bytes of a series
-//! are its pairs' bytes one after the other, and comparing needs no allocation.
+//! A pair is stored in the encoding that it has within the canonical bytes of a label set (`labels.rs`). So the
+//! canonical bytes of a series are the concatenated bytes of its pairs, and comparing them needs no allocation.
 
 use std::cmp::Ordering;
 
@@ -9,14 +9,14 @@ use hashbrown::{HashMap, HashTable};
 use quorate_series::varint::Reader;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The number of a pair; in order of first use.
+/// The number of a pair. Numbers are assigned in order of first use.
 pub(crate) type PairId = u32;
-/// The number of a label name; in order of first use.
+/// The number of a label name. Numbers are assigned in order of first use.
 pub(crate) type NameId = u32;
 
 /// The number of pairs in one block. A pair has at most 1 MiB, so offsets within a block always fit into 32 bits.
 const BLOCK_PAIRS: usize = 1024;
-/// Blocks of a sorted list split at this many entries.
+/// The number of entries at which a block of a sorted list is split.
 const BLOCK_MAX: usize = 512;
 
 #[derive(Debug)]
@@ -34,7 +34,7 @@ struct Name {
     values: Sorted,
 }
 
-/// The pairs of a tenant, found by their bytes and, per name, in order of their values.
+/// The pairs of a tenant. They can be looked up by their bytes, or listed for one name in order of their values.
 #[derive(Debug, Default)]
 pub struct Pairs {
     bytes: Vec<u8>,
@@ -213,7 +213,7 @@ struct Sorted {
 }
 
 impl Sorted {
-    /// Inserts after all entries that `before` holds for.
+    /// Inserts `pair` after all entries for which `before` returns true.
     fn insert(&mut self, pair: PairId, before: impl Fn(PairId) -> bool) {
         self.len += 1;
         let at = self

@@ -15,7 +15,8 @@ use crate::pairs::{NameId, PairId, Pairs};
 
 /// The label that holds the name of a series' metric.
 pub const METRIC_NAME: &str = "__name__";
-/// Up to this many candidates, the labels of each are tested instead of scanning a label's values.
+/// If there are at most this many candidate series, a matcher is tested against the labels of each candidate, instead
+/// of scanning all values of the label.
 const PROBE_MAX: u64 = 256;
 /// Looking up the values with a given prefix costs as much as testing this many values.
 const SEEK_COST: usize = 8;
@@ -33,7 +34,7 @@ fn without_highest(mut ids: RoaringBitmap) -> RoaringBitmap {
 #[derive(Debug, Default)]
 pub struct TenantIndex {
     all: RoaringBitmap,
-    /// Series that were retired since the index was built.
+    /// The number of series that were retired since the index was built.
     dead: u64,
     pairs: Pairs,
     /// The postings of each pair, indexed by its number.
@@ -70,7 +71,7 @@ impl TenantIndex {
         complete.then_some(&self.last)
     }
 
-    /// Adds a series, whose id is higher than all before it, with the pairs interned last.
+    /// Adds a series that has the pairs from the last call of `intern`. Its id must be higher than all earlier ids.
     pub fn insert_last(&mut self, id: u32) {
         self.all.insert(id);
         self.postings.resize_with(self.pairs.len(), || Postings::One(0));
@@ -112,7 +113,7 @@ impl TenantIndex {
         self.postings.get(pair as usize).unwrap_or(EMPTY)
     }
 
-    /// All label names, unsorted, that occur on `within`; on any series when it is `None`.
+    /// Returns the label names, unsorted, that occur on the series in `within`, or on any series if `within` is `None`.
     pub fn names<'a>(&'a self, within: Option<&'a RoaringBitmap>) -> impl Iterator<Item = &'a str> {
         let occurs = move |name: NameId| {
             let on = |set| {
@@ -169,7 +170,7 @@ impl TenantIndex {
         }
     }
 
-    /// About how many bytes of memory pairs and postings take.
+    /// Returns the approximate memory of the pairs and of the postings, in bytes.
     pub fn memory_bytes(&self) -> (u64, u64) {
         let postings: u64 = self.postings.iter().map(Postings::memory_bytes).sum();
         (
@@ -237,8 +238,8 @@ impl TenantIndex {
         set.iter().filter(|id| matcher.matches(value(*id))).collect()
     }
 
-    /// Whether a quick check finds a matcher that no series passes. That is common, since most shards hold nothing of a
-    /// given host.
+    /// Whether a quick check finds a matcher that no series passes. That is common, since most shards have no series of
+    /// a given host.
     pub fn rules_out(&self, matchers: &[Matcher]) -> bool {
         matchers.iter().any(|matcher| self.cost(matcher) == 0)
     }
@@ -371,12 +372,12 @@ impl TenantIndex {
             .for_each(|pair| visit(self.postings(pair)));
     }
 
-    /// Appends the canonical labels of a series by its pairs.
+    /// Appends the canonical label bytes of the series that has these pairs.
     pub fn write_labels(&self, pairs: PairIter<'_>, out: &mut Vec<u8>) {
         pairs.for_each(|pair| out.extend_from_slice(self.pairs.bytes(pair)));
     }
 
-    /// The ids of series of this index in the order of their labels.
+    /// Returns `ids`, which must be series of this index, in the order of their labels.
     pub fn in_order<'p>(&self, ids: &RoaringBitmap, pairs_of: impl Fn(u32) -> PairIter<'p>) -> Vec<u32> {
         label_order::in_order(&self.pairs, ids, pairs_of)
     }
@@ -421,7 +422,7 @@ impl TenantIndex {
         &self.pairs
     }
 
-    /// The labels of a series by its pairs.
+    /// Returns the labels of the series that has these pairs.
     pub fn labels(&self, pairs: PairIter<'_>) -> Labels {
         Labels::from_pieces(pairs.map(|pair| self.pairs.bytes(pair)))
     }

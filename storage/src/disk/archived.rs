@@ -21,7 +21,7 @@ pub(crate) struct Archived {
     /// The index of the last opening entry, or of a later entry that reopened days by setting the clock back. Listings
     /// that were prepared before it are invalid.
     pub(crate) opened: u64,
-    /// For each closed day, the last entry since `opened` that wrote backfill to it.
+    /// For each closed day, the index of the last entry since `opened` that wrote backfill to the day.
     pub(crate) backfilled: BTreeMap<i64, u64>,
     pub(crate) days: BTreeMap<i64, ArchivedDay>,
     /// The deletions in the archived days. Here a tombstone's `before` is a log index instead of a block number, and is
@@ -81,7 +81,7 @@ impl Archived {
         self.opened > 0
     }
 
-    /// The end of the last archived sample's day.
+    /// Returns the end of the latest archived day.
     pub(crate) fn until_ms(&self) -> Option<i64> {
         let (day, _) = self.days.last_key_value()?;
         Some(window_of(*day).1.saturating_add(1))
@@ -133,7 +133,7 @@ impl Archived {
         start_ms < self.closed_ms || Some(start_ms) < self.until_ms()
     }
 
-    /// Notes the deletion of the entry with this index.
+    /// Records a deletion. `index` is the index of the deletion's entry.
     pub(crate) fn delete(&mut self, index: u64, tombstone: &Tombstone) {
         let before = if mutant!("old_tombstone_masks_archive") {
             u64::MAX

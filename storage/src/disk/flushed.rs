@@ -10,7 +10,7 @@ use crate::disk::rows::{self, CF_CHUNKS, Db, ReplicaKey, RowGroupKind, SeriesKey
 use crate::error::StorageError;
 use crate::index::metrics::Metrics;
 
-/// A range of rows that is deleted when the last reader is done with it.
+/// A range of rows. Once no meta row lists it, it is deleted when its last reader is done.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct RowRange {
     pub(crate) cf: &'static str,
@@ -77,7 +77,7 @@ impl Flushed {
         }
     }
 
-    /// A series' sort key; `None` if nothing of it was ever flushed, or it is not in memory.
+    /// Returns the sort key of a series. Returns `None` if the series was never flushed, or is not in memory.
     pub(crate) fn series_key(&self, series: u64) -> Option<SeriesKey> {
         let metric = self.metrics.get(series)?;
         Some(SeriesKey { metric, series })
@@ -107,7 +107,7 @@ pub(crate) fn chunk_range(key: ReplicaKey, block: u64) -> RowRange {
     }
 }
 
-/// The row groups of one kind of a block.
+/// Returns the range of a block's row groups of one kind.
 pub(crate) fn row_group_range(key: ReplicaKey, block: u64, kind: RowGroupKind) -> RowRange {
     let from = key.row_groups(block, kind);
     RowRange {

@@ -15,9 +15,10 @@ use crate::disk::rows::{Db, ReplicaKey, RowGroupKind, SeriesKey};
 use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 
-/// The maximum size of the rows that are cached besides decoded columns.
+/// The maximum size of the cached rows. Decoded columns are limited separately.
 const ROWS_BYTES_MAX: usize = 4 << 20;
-/// The weight of a cached column besides its values, so that the number of empty ones is bounded too.
+/// The fixed weight of a cached column, in addition to that of its values. It bounds the number of empty columns in the
+/// cache.
 const COLUMN_WEIGHT: usize = 16;
 /// The increasing distances within which a series' next column is searched. Short ones come first, because a search
 /// visits all columns in its time range.
@@ -29,7 +30,7 @@ pub(crate) struct LookupSource<'a> {
     pub(crate) db: &'a Db,
     pub(crate) key: ReplicaKey,
     pub(crate) flushed: &'a Flushed,
-    /// The series' sort key, if the series has ended. `flushed` may not know such a series.
+    /// The series' sort key, if the series has ended. It is given here because `flushed` may not know an ended series.
     pub(crate) ended: Option<SeriesKey>,
 }
 
@@ -129,7 +130,7 @@ struct Columns<D: Decode> {
 
 #[derive(Debug)]
 struct Column<V> {
-    /// The time range in which the block has no other samples of the series than those of this column.
+    /// A time range in which this column has all samples that the block holds for the series.
     known_ms: RangeInclusive<i64>,
     timestamps: Arc<[i64]>,
     values: Vec<V>,

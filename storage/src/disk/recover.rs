@@ -148,8 +148,8 @@ pub(crate) fn delete_unlisted(
         if gap.cf == CF_CHUNKS {
             delete_range(db, key.shard, &gap)?;
         } else {
-            // `delete_range` requires that no row has the range's end key. Here the gap can end at the key of the first
-            // state row that is kept.
+            // Don't use `delete_range`, which requires that no row has the range's end key. Here the gap can end at the
+            // key of the first state row that is kept.
             delete_rows(db, key.shard, &gap)?;
         }
     }
@@ -223,8 +223,8 @@ fn gaps(
     Ok(found)
 }
 
-/// Deletes rows that no meta row lists, so that reopening the replica would delete them anyway. There must be no row at
-/// the range's end key.
+/// Deletes a range of rows. The rows must be listed in no meta row, so that reopening the replica would delete them
+/// anyway. There must be no row at the range's end key.
 ///
 /// The rows of a block fill whole files, which are deleted at once. A range deletion, which costs space and time until
 /// RocksDB compacts it away, is written only if rows remain.
@@ -237,7 +237,8 @@ pub(crate) fn delete_range(db: &Db, shard: u32, range: &RowRange) -> Result<(), 
     rows.seek(&range.from);
     match within(db, range, rows.status().map_err(failed())) {
         Ok(()) if !rows.valid() => Ok(()),
-        // A damaged data block of RocksDB may hold rows of the range, and must not keep them from being deleted.
+        // On damage, write the range deletion anyway, because the damaged data block of RocksDB may hold rows of the
+        // range.
         Err(error) if !error.is_damage() => Err(error),
         _ => delete_rows(db, shard, range),
     }

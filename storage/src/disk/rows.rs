@@ -24,7 +24,7 @@ pub const CF_SERIES: &str = "series";
 pub const CF_SHARD_META: &str = "shard_meta";
 
 const BLOCK_BYTES: usize = 32 * 1024;
-/// Bytes of shard, replica and block at the front of the key of a row of samples.
+/// The length of the prefix of shard, replica and block number in the key of a row of samples.
 pub(crate) const BLOCK_PREFIX_BYTES: usize = 20;
 
 /// The column families of the store with their options, sharing a block cache if one is given.
@@ -47,13 +47,14 @@ pub(crate) fn table_options(cache: Option<&Cache>) -> Options {
     let mut options = Options::default();
     options.set_block_based_table_factory(&table);
     options.set_compression_type(DBCompressionType::Zstd);
-    // Only range deletions pass through the memtable.
+    // A small buffer is enough, because only range deletions pass through the memtable.
     options.set_write_buffer_size(1 << 20);
     options
 }
 
-/// The options of every write: durable on return, even where nothing relies on it. Because no write begins before the
-/// previous one is synced, recovery can distinguish a torn tail of the database's log from corruption.
+/// Returns the options for all writes. Every write is synced, even where the caller doesn't need durability. Because no
+/// write begins before the previous one is synced, recovery can distinguish a torn tail of the database's log from
+/// corruption.
 pub(crate) fn synced() -> WriteOptions {
     let mut options = WriteOptions::default();
     options.set_sync(true);
@@ -124,14 +125,14 @@ impl ReplicaKey {
         key
     }
 
-    /// The prefix of a block's row groups of one kind.
+    /// Returns the key prefix of a block's row groups of one kind.
     pub(crate) fn row_groups(self, block: u64, kind: RowGroupKind) -> Vec<u8> {
         let mut key = self.block(block);
         key.push(kind.byte());
         key
     }
 
-    /// The key of a row group by its first column.
+    /// Returns the key of the row group that begins with the column `first`.
     pub(crate) fn row_group(self, block: u64, kind: RowGroupKind, first: RowGroupKey) -> Vec<u8> {
         let mut key = self.row_groups(block, kind);
         key.extend_from_slice(&first.metric.to_be_bytes());
@@ -236,7 +237,7 @@ pub(crate) fn trailing_u64(key: &[u8]) -> Option<u64> {
     key.last_chunk::<8>().map(|tail| u64::from_be_bytes(*tail))
 }
 
-/// The last eight bytes of an activity row's key as the number of its span.
+/// Decodes the number of the span from the last eight bytes of an activity row's key.
 pub(crate) fn trailing_span(key: &[u8]) -> Option<i64> {
     trailing_u64(key).map(|span| (span ^ (1 << 63)) as i64)
 }
@@ -254,7 +255,7 @@ pub(crate) fn successor(mut prefix: Vec<u8>) -> Vec<u8> {
             return prefix;
         }
     }
-    // Unreachable for our keys, because no shard has a number of all ones.
+    // Our keys never get here, because they begin with a shard number, which never has all bits set.
     vec![u8::MAX; 48]
 }
 

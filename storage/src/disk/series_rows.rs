@@ -1,8 +1,10 @@
-//! Rows of the `series` family: labels of a series, and the state that recovery needs.
+//! The rows of the `series` column family: the labels of a series, and the state that recovery needs.
 //!
-//! Label row: `version tenant labels crc32c`. State row: `version varint(count)`, per series
-//! `zigzag(oldest) zigzag(newest − oldest) newest bits (8 bytes)`, `crc32c`; series in order of id,
-//! [`ROW_SERIES`] a row.
+//! A label row is `version tenant labels crc32c`.
+//!
+//! A state row is `version varint(count)`, then the states, then `crc32c`. The state of a series is `zigzag(oldest)
+//! zigzag(newest − oldest)`, followed by the 8 bytes of its newest value. Series are in order of id, and a row has up
+//! to [`ROW_SERIES`] of them.
 
 use quorate_series::{
     Labels,
@@ -14,7 +16,7 @@ use crate::head::series::SeriesState;
 use crate::limits::MAX_TENANT_BYTES;
 
 const VERSION: u8 = 1;
-/// Series in one state row.
+/// The number of series in one state row.
 pub(crate) const ROW_SERIES: usize = 256;
 
 pub(crate) fn encode_labels_row(tenant: &str, labels: &Labels) -> Vec<u8> {

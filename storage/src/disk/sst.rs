@@ -12,7 +12,7 @@ use crate::disk::flushed::cf;
 use crate::disk::rows::{Db, ReplicaKey, table_options};
 use crate::error::StorageError;
 
-/// A file is ingested when it holds this much; the next row begins another.
+/// The size at which a file is ingested. The next row then begins a new file.
 const FILE_BYTES_MAX: usize = 256 << 20;
 
 /// The replica that files are written for.
@@ -98,7 +98,7 @@ impl SstFile {
         paced.map_err(StorageError::io(self.shard, "syncing an SST file"))
     }
 
-    /// Ingests the rows put so far; durable on return. Without rows nothing happens.
+    /// Ingests the rows that were put so far, which are durable when this returns. Does nothing if there are no rows.
     pub(crate) fn ingest(&mut self) -> Result<(), StorageError> {
         Self::ingest_all(std::slice::from_mut(self))
     }

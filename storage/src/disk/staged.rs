@@ -25,7 +25,7 @@ pub(crate) const RESERVED_NUMBERS: u64 = 1 << 24;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Digest {
     pub(crate) rows: u64,
-    /// The total length of the rows' keys within the block and of their values.
+    /// The total length of the rows' values, and of their keys without the block's prefix.
     pub(crate) bytes: u64,
     hash: u128,
 }
@@ -247,7 +247,7 @@ mod tests {
             let mut bytes = staged().encode();
             *at.get_mut(&mut bytes) ^= flipped;
             prop_assert_eq!(Staged::decode(&bytes), None);
-            // The same damage behind a valid checksum.
+            // Repeat the test with a valid checksum, so that the damage reaches the decoder.
             bytes.truncate(bytes.len() - 4);
             seal(&mut bytes);
             let _ = Staged::decode(&bytes);

@@ -42,7 +42,7 @@ impl Tombstone {
     /// Returns a tombstone for all series below `next_id`. It can be recognized by the id 0, which no series has.
     pub(crate) fn of_all_series(next_id: u64, (start_ms, end_ms): (i64, i64), before: u64) -> Self {
         let mut series = RoaringBitmap::new();
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         series.insert_range(0..=next_id.saturating_sub(1) as u32);
         series.optimize();
         Self {
@@ -134,10 +134,11 @@ fn visit<'a>(
 /// All tombstones of a shard.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tombstones {
-    /// The trees, oldest and highest first, with fewer than [`FANOUT`] of each height.
+    /// The trees, oldest first, which is also by descending height. There are fewer than [`FANOUT`] trees of each
+    /// height.
     trees: Vec<Arc<Node>>,
-    /// Maps a block's number to the bound up to which tombstones were found to hide nothing in that block. This is not
-    /// stored, so after a restart the block is read again.
+    /// For each block number, the highest bound up to which the tombstones are known to hide nothing in that block. The
+    /// map is not persisted, so after a restart the block is read again.
     unaffected: Arc<BTreeMap<u64, u64>>,
 }
 
@@ -147,7 +148,7 @@ impl PartialEq for Tombstones {
     }
 }
 
-/// What is hidden of one series.
+/// The samples of one series that tombstones hide.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mask {
     /// The hidden windows, ascending and disjoint.
@@ -275,8 +276,8 @@ impl Tombstones {
         self.unaffected = later.unaffected.clone();
     }
 
-    /// Returns the bound up to which tombstones hide nothing of a block. Only those with higher bounds may hide samples
-    /// of it.
+    /// Returns the bound up to which tombstones hide nothing in a block. Only tombstones with higher bounds may hide
+    /// samples in it.
     fn unaffected_up_to(&self, block: &Block) -> u64 {
         let noted = self.unaffected.get(&block.number);
         noted.copied().unwrap_or(block.number)
@@ -307,7 +308,7 @@ impl Tombstones {
         highest
     }
 
-    /// Drops tombstones that hide nothing, given all blocks that are still read.
+    /// Drops the tombstones that hide nothing. `blocks` must list all blocks that are still being read.
     pub(crate) fn prune(&mut self, blocks: &[Block]) {
         let highest = self.trees.iter().map(|tree| tree.covers.before).max();
         let mut older: Vec<(i64, i64, u64)> = blocks

@@ -1,16 +1,17 @@
 //! Memory for open chunks: chains of blocks that are allocated from pages, instead of a heap allocation for each
 //! series.
 //!
-//! A chunk grows by another block and never moves. All series grow at about the same pace, so the memory that a move
-//! would free would never be reused. A block begins with a link to the end of the previous block, followed by 64-bit
-//! words.
+//! A chunk grows by adding a block, and is never reallocated. All series grow at about the same pace, so the smaller
+//! allocation that a reallocation frees would never be reused. A block begins with a link to the end of the previous
+//! block, followed by 64-bit words.
 
-/// The number of words in each of the first blocks of a chain. All further blocks have the last size.
+/// The sizes of the first blocks of a chain, in words. All further blocks have the last size in this list.
 const BLOCK_WORDS: [u8; 8] = [2, 3, 3, 4, 8, 12, 16, 32];
 /// The unit of addresses in the arena. A link takes one cell, and a word two.
 type Cell = [u8; 4];
 const PAGE_CELLS: u32 = 1 << 14;
-/// The number of cells at which the arena counts as full. It leaves room for more than the longest chunk.
+/// The number of cells at which the arena counts as full. The addresses above it have room for more than the longest
+/// chunk.
 const FULL_CELLS: u32 = u32::MAX - 4 * PAGE_CELLS;
 
 /// The end of a chain of blocks.
@@ -36,7 +37,7 @@ impl Chain {
     }
 }
 
-/// Returns the index in [`BLOCK_WORDS`] of the size of a chain's block with this number.
+/// Returns the size class of the block with this number in a chain, as an index into [`BLOCK_WORDS`].
 fn class_of(number: u8) -> usize {
     usize::from(number).min(BLOCK_WORDS.len() - 1)
 }
@@ -142,7 +143,7 @@ impl Arena {
         }
     }
 
-    /// Prefetches where the next word of a chain goes.
+    /// Prefetches the memory that the next word of a chain will be written to.
     #[inline]
     pub(crate) fn prefetch(&self, chain: Chain) {
         let (page, at) = page_of(chain.end);

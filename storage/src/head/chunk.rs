@@ -56,8 +56,8 @@ pub(crate) struct Chunk {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenChunk {
     pub(super) chain: Chain,
-    /// The newest bits, which stay here until they fill a whole word, starting at the highest bit. So most samples
-    /// don't touch the chain.
+    /// The newest bits, starting at the highest bit. They stay here until they fill a whole word, so most samples don't
+    /// touch the chain.
     word: u64,
     /// The number of bits in `word`, which is less than 64.
     word_bits: u8,
@@ -94,7 +94,7 @@ impl OpenChunk {
         usize::from(self.count) >= SAMPLES_MAX
     }
 
-    /// Prefetches where the next word goes.
+    /// Prefetches the memory that the next word will be written to.
     #[inline]
     pub(crate) fn prefetch(&self, arena: &Arena) {
         arena.prefetch(self.chain);
@@ -299,7 +299,7 @@ fn join(first: Code, second: Code) -> Code {
     (first.0.wrapping_shl(second.1) | second.0, first.1 + second.1)
 }
 
-/// What an open chunk held at a moment. It never leaves memory, so it has no checksum.
+/// A copy of an open chunk's samples at one moment. It never leaves memory, so it has no checksum.
 #[derive(Clone, Debug)]
 pub(crate) enum OpenCopy {
     /// The bytes are the first timestamp, then the bits.
@@ -431,7 +431,8 @@ fn decode_xor(
             continue;
         }
         left -= 1;
-        // Most series are sampled evenly. The other cases are unpredictable, so branches would cost more.
+        // Branch for the common case of evenly spaced samples. The other cases are unpredictable, so they use a table
+        // instead of more branches.
         let (change, used) = if word >> 63 == 0 {
             (0, 1)
         } else if let Some((prefix, length)) = TIME_CODES.get(word.leading_ones() as usize - 1) {
@@ -475,7 +476,7 @@ struct BitReader<'a> {
 }
 
 impl BitReader<'_> {
-    /// The next bits, at least 57 of them; zeros stand for those after the end.
+    /// Returns at least the next 57 bits, without advancing. Bits beyond the end are zero.
     #[inline(always)]
     fn peek(&self) -> u64 {
         let byte = self.at / 8;

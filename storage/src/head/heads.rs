@@ -3,7 +3,7 @@
 
 use crate::head::Head;
 
-/// Series in one page.
+/// The number of series in one page.
 const PAGE_SERIES: usize = 256;
 
 #[derive(Debug, Default)]
@@ -11,7 +11,7 @@ struct Page {
     heads: Vec<Head>,
     /// A lower bound of each series' timestamps; `i64::MAX` while it has no sample.
     oldest_ms: Vec<i64>,
-    /// Series that are not retired.
+    /// The number of series that are not retired.
     live: usize,
 }
 
@@ -30,7 +30,7 @@ impl Heads {
         self.len
     }
 
-    /// Series that are not retired.
+    /// Returns the number of series that are not retired.
     pub(crate) fn live(&self) -> u64 {
         self.live
     }
@@ -59,7 +59,7 @@ impl Heads {
     /// Skips the slots before `slot`, as if their series had been retired.
     pub(crate) fn skip_to(&mut self, slot: usize) {
         self.len = self.len.max(slot);
-        // The page of the next slot is made when a series needs it.
+        // Add only the pages before the next slot. That slot's page is created when a series needs it.
         let pages = self.pages.len().max(self.len / PAGE_SERIES);
         self.pages.resize_with(pages, Page::default);
     }

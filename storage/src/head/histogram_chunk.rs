@@ -1,7 +1,7 @@
-//! Sealed chunks of native histograms, which hold all unflushed histograms of a series but the last few.
+//! Sealed chunks of native histograms. They hold all unflushed histograms of a series except the last few.
 //!
-//! `codec varint(count) times histograms crc32c`, with a column of integers (`codec::ints`) and a column of histograms
-//! (`codec::histograms`).
+//! A chunk is `codec varint(count) times histograms crc32c`, where `times` is a column of integers (`codec::ints`) and
+//! `histograms` is a column of histograms (`codec::histograms`).
 
 use std::sync::Arc;
 

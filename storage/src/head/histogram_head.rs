@@ -12,7 +12,7 @@ use quorate_series::{Histogram, histogram::HistogramDecodeError};
 use crate::head::chunk::{Chunk, ChunkError};
 use crate::head::histogram_chunk::{self, HistogramSample, HistogramWindow};
 
-/// The number of histograms that are kept encoded one by one before they become a chunk.
+/// The number of histograms that are kept individually encoded before they are sealed into a chunk.
 const OPEN_MAX: usize = 60;
 /// The memory of an encoded histogram besides its bytes.
 const OVERHEAD: usize = 48;
@@ -58,7 +58,7 @@ impl HistogramHead {
         Ok(found.map(|histogram| encoded(&histogram)))
     }
 
-    /// Copies what overlaps the inclusive window, and may copy more.
+    /// Copies the histograms in the inclusive window to `out`. Some histograms outside of the window may be copied too.
     pub(crate) fn copy_into(&self, start_ms: i64, end_ms: i64, out: &mut HistogramCopy) {
         let sealed = self
             .sealed

@@ -6,7 +6,7 @@
 use crate::head::arena::prefetch;
 
 const BUCKET_IDS: usize = 12;
-/// The table is full when its buckets have this many ids on average. A new one has half as many.
+/// The average number of ids per bucket at which the table is full. A rebuilt table has half as many.
 const FULL_IDS: usize = 10;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -18,8 +18,8 @@ struct Bucket {
     len: u8,
 }
 
-/// A hash table of ids. An id is in the bucket that its hash selects or, if that was full, in the next one that had
-/// room.
+/// A hash table of ids. An id is in the bucket that its hash selects or, if that bucket was full, in the next bucket
+/// that had room.
 #[derive(Debug, Default)]
 pub(super) struct IdTable {
     buckets: Vec<Bucket>,
@@ -59,7 +59,7 @@ impl IdTable {
         }
     }
 
-    /// Adds an id. `false` if the table is full.
+    /// Adds an id. Returns `false` if the table is full.
     #[inline]
     pub(super) fn insert(&mut self, hash: u32, id: u32) -> bool {
         if self.len >= self.buckets.len() * FULL_IDS {

@@ -43,7 +43,7 @@ struct Rest {
     histograms: Option<Box<HistogramHead>>,
 }
 
-/// The tenant of heads whose series are retired.
+/// The value of `tenant` in the head of a retired series.
 const NO_TENANT: u32 = u32::MAX;
 /// A flag in the `tenant` of a head whose series has ended, so that no write finds it.
 pub(crate) const ENDED: u32 = 1 << 31;
@@ -90,7 +90,8 @@ impl Head {
     fn append_to_next(&mut self, arena: &mut Arena, sample: Sample) {
         self.seal_open(arena);
         if arena.is_full() {
-            // The arena is exhausted, which takes billions of samples. The tree of late samples has no such limit.
+            // The arena is exhausted, which takes billions of samples. Store the sample in the tree of late samples,
+            // which has no such limit.
             self.insert_late(sample.0, sample.1);
         } else {
             self.open.begin(sample);
@@ -159,7 +160,7 @@ impl Head {
         self.open.is_empty() && self.rest.is_none()
     }
 
-    /// Copies what overlaps the inclusive window.
+    /// Copies the chunks and samples that overlap the inclusive window to `out`.
     pub(crate) fn copy_into(&self, arena: &Arena, start_ms: i64, end_ms: i64, out: &mut HeadCopy) {
         if let Some(rest) = &self.rest {
             out.chunks.extend(
@@ -197,7 +198,8 @@ impl Head {
     fn take_floats(&mut self, rest: Rest, arena: &mut Arena) -> Result<Vec<Chunk>, ChunkError> {
         let mut chunks = rest.sealed;
         if !self.open.is_empty() {
-            // This is usually the only chunk, and `push` alone would allocate room for four.
+            // Reserve exactly one element: this is usually the only chunk, and `push` alone would allocate room for
+            // four.
             chunks.reserve_exact(1);
             chunks.push(self.open.seal(arena, self.newest_ms));
         }

@@ -24,13 +24,13 @@ const REBUILD_MIN: u64 = 1024;
 /// The bucket in the hash table is prefetched this many series ahead.
 const LOOK_AHEAD: usize = 4;
 
-/// Chunks of series, ascending by id; those of a series are disjoint and in time order.
+/// The chunks of several series, by ascending id. The chunks of each series are disjoint and in time order.
 pub(crate) type SeriesChunks = Vec<(u64, Vec<Chunk>)>;
 
 /// The id of each series in a part, or `None` for a series without an id.
 pub(crate) type SeriesIds = SmallVec<Option<u64>, 1>;
 
-/// What apply needs of a series besides its samples.
+/// The state of a series that is needed to apply entries, apart from its samples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SeriesState {
     pub(crate) oldest_ms: i64,
@@ -64,7 +64,7 @@ pub(crate) struct SeriesTable {
     ended_ms: Option<i64>,
 }
 
-/// Where the memory of a table goes, in bytes.
+/// A breakdown of a table's memory, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TableBytes {
     /// Heads without their samples, and the table that finds ids.
@@ -338,7 +338,7 @@ impl SeriesTable {
         }
     }
 
-    /// Prefetches the open chunks of some series, if they reach up to `start_ms`.
+    /// Prefetches the open chunks of the series in `ids` whose newest sample is at or after `start_ms`.
     pub(crate) fn prefetch_chunks(&self, ids: &[u32], start_ms: i64) {
         let heads = ids.iter().filter_map(|id| self.head(u64::from(*id)));
         let mut chains: Vec<_> = heads
@@ -348,7 +348,7 @@ impl SeriesTable {
         self.arena.prefetch_whole(&mut chains);
     }
 
-    /// Copies what a head holds of the inclusive window.
+    /// Copies a head's samples in the inclusive window to `out`.
     pub(crate) fn copy_head(&self, id: u64, start_ms: i64, end_ms: i64, out: &mut HeadCopy) {
         if let Some(head) = self.head(id) {
             head.copy_into(&self.arena, start_ms, end_ms, out);
@@ -470,7 +470,7 @@ impl SeriesTable {
             labels.clear();
             old.index.write_labels(self.pairs.get(slot), &mut labels);
             pairs.skip_to(slot);
-            // There are fewer pairs than before, so they fit.
+            // Neither call can fail, because there are fewer pairs than before.
             if let Some(numbers) = new.intern(labels::canonical_pairs(&labels)) {
                 let _ = pairs.push(numbers);
             }
@@ -493,7 +493,7 @@ impl SeriesTable {
             .pop()?
     }
 
-    /// Where the memory goes. Walks over all heads.
+    /// Returns a breakdown of the table's memory. This visits all heads.
     pub(crate) fn memory(&self) -> TableBytes {
         let mut bytes = TableBytes {
             series: self.heads.memory_bytes() + self.by_hash.memory_bytes(),

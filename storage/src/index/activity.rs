@@ -1,8 +1,8 @@
-//! Which series were active when: a set of ids for each span of time.
+//! Records which series were active when, as a set of ids for each span of time.
 //!
-//! A query of recent times only looks at the series that are active then, however many there were before. A series is
-//! active in every span in which it has a sample. When it is admitted under the limits, it also becomes active in the
-//! span of the log's time.
+//! A query of recent times looks only at the series that were active in those times, however many series existed
+//! before. A series is active in every span in which it has a sample. When it is admitted under the limits, it also
+//! becomes active in the span of the log's time.
 //!
 //! A series stays in its spans while it is in memory, even after deletions. So a span may list series that have no
 //! samples in it, but it never misses a series. Spans before the retention watermark are dropped, and a series is
@@ -12,7 +12,7 @@
 //! From format level 6 on, limits count the series of the *current* spans: the span of the log's time, the span before
 //! it, and all later spans.
 //!
-//! The sets are stored with the state rows of a flush. Row: `version ids crc32c`.
+//! The sets are stored with the state rows of a flush. Each row is `version ids crc32c`.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,12 +48,12 @@ struct Span {
     grew: bool,
 }
 
-/// The changes since the last round of ending series (`end.rs`).
+/// The changes since the last *round of ending*, which is a pass that ends inactive series (`end.rs`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SinceEnding {
     /// The id of the first series that was registered since that round.
     pub(crate) first_id: u64,
-    /// The spans before the current ones in which series became active.
+    /// The spans in which series have become active since that round, apart from the current spans.
     pub(crate) written: BTreeSet<i64>,
 }
 
@@ -71,7 +71,7 @@ pub(crate) struct Activity {
 impl Activity {
     /// Notes that a series was active.
     pub(crate) fn mark(&mut self, id: u64, ms: i64) {
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         let id = id as u32;
         let span = self.spans.entry(span_of(ms)).or_default();
         if !span.ids.contains(id) {
@@ -108,7 +108,8 @@ impl Activity {
         true
     }
 
-    /// Stops counting ended series. They are in current spans only after the log's time was set back.
+    /// Stops counting ended series as active. An ended series can be in the current spans only if the log's time was
+    /// set back.
     pub(crate) fn deactivate(&mut self, ended: &RoaringBitmap) {
         self.active -= ended;
     }
@@ -132,7 +133,7 @@ impl Activity {
         self.since = since;
     }
 
-    /// Notes that a round of ending series begins. Returns the spans, other than the current ones, that were written
+    /// Records that a round of ending begins. Returns the spans, other than the current ones, that were written to
     /// since the previous round.
     pub(crate) fn take_written(&mut self, next_id: u64) -> BTreeSet<i64> {
         self.since.first_id = next_id;
@@ -166,7 +167,8 @@ impl Activity {
             (Some((_, first)), Some((_, second))) => {
                 let ids = [first, second].into_iter().chain(touched.map(|(_, span)| span));
                 let mut sets: Vec<&RoaringBitmap> = ids.map(|span| &*span.ids).collect();
-                // A month has 300 spans, and most of them have the same series as the span before.
+                // Skip repeated sets before the union. A month has 300 spans, and most of them have the same series as
+                // the span before.
                 sets.dedup();
                 Cow::Owned(sets.union())
             }
@@ -199,7 +201,7 @@ impl Activity {
         ids - later.union()
     }
 
-    /// The series that any span knows of: all that are not retired.
+    /// Returns the series that are in any span, which are all series that are not retired.
     pub(crate) fn live(&self) -> RoaringBitmap {
         self.spans.values().map(|span| &*span.ids).union()
     }

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-/// Ids in one page.
+/// The number of ids in one page.
 const PAGE_IDS: usize = 1024;
 
 #[derive(Clone, Debug)]
 struct Page {
-    /// A bit for each id that is there.
+    /// A bit for each id, which is set if the id is present.
     present: [u64; PAGE_IDS / 64],
     numbers: [u32; PAGE_IDS],
 }
 
-/// Metric numbers in pages, which copies share. A page without series takes no memory.
+/// Metric numbers, stored in pages that are shared between clones. A page without series takes no memory.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Metrics {
     pages: Vec<Option<Arc<Page>>>,
@@ -24,7 +24,7 @@ fn position_of(series: u64) -> Option<(usize, usize)> {
 }
 
 impl Metrics {
-    /// The number of a series; `None` if it is not there.
+    /// Returns the metric number of a series, or `None` if the series is unknown.
     pub(crate) fn get(&self, series: u64) -> Option<u32> {
         let (page, at) = position_of(series)?;
         let page = self.pages.get(page)?.as_ref()?;

@@ -71,7 +71,8 @@ impl Shard {
         let mut series: Vec<SeriesExemplars> = series.collect();
         drop(state);
         series.order_by(|a, b| a.labels.cmp(&b.labels));
-        // After the log's time was set back, labels can have exemplars under two ids.
+        // Merge series with equal labels. After the log's time was set back, one label set can have exemplars under two
+        // ids.
         series.dedup_by(|later, kept| {
             let is_same = later.labels == kept.labels;
             if is_same {

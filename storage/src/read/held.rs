@@ -29,10 +29,10 @@ const READER_BYTES_MAX: usize = 16 << 20;
 /// The data that a selection copies for one series. It is kept small, because instant queries select very many series.
 #[derive(Clone, Debug)]
 pub(super) enum Held {
-    /// The newest sample, which is all that the query needs, and how many series it stands for.
+    /// Only the newest sample, because the query needs no more, and the number of series that it represents.
     Newest(Sample, u32),
     Window(Box<SeriesWindow>),
-    /// The series, and the one that holds the start timestamps of its samples.
+    /// The series, and the hidden series that holds the start timestamps of its samples.
     WithStarts(Box<[Held; 2]>),
     /// A series that ended and was registered again. It has one *part* for each of its ids.
     #[expect(clippy::box_collection, reason = "a vector would make every `Held` larger")]
@@ -45,7 +45,7 @@ pub(super) struct SeriesWindow {
     id: u64,
     /// The sort key of the series, or `None` if nothing of it was flushed or archived.
     key: Option<SeriesKey>,
-    /// The bounds of the series' timestamps: no sample is older than the first or newer than the second.
+    /// The lower and the upper bound of the series' timestamps.
     life_ms: (i64, i64),
     /// Whether the series may have native histograms.
     with_histograms: bool,
@@ -60,8 +60,8 @@ pub(super) struct View {
     key: ReplicaKey,
     /// Pins the rows that samples are read from.
     pub(super) flushed: Arc<Flushed>,
-    /// The blocks that overlap the window, in order of time. In order of their numbers, a merged block would come after
-    /// later flushes, and the samples of every series would have to be sorted.
+    /// The blocks that overlap the window, in order of time. If they were ordered by number, a merged block would come
+    /// after later flushes, and the samples of every series would have to be sorted.
     blocks: Vec<Block>,
     tombstones: Arc<Tombstones>,
     archived: Option<ArchivedView>,
@@ -185,7 +185,8 @@ impl Held {
                 out.set_starts(&starts);
             }
             Held::Joined(parts) => {
-                // Parts mostly follow each other in time, and then nothing is left to sort.
+                // Read the parts in order of time. They rarely overlap, so the samples usually need no sorting
+                // afterwards.
                 let mut parts: SmallVec<&Held, 8> = parts.iter().collect();
                 // If the selection reaches into the archive, parts may have equal timestamps, and the series that was
                 // registered first wins.
@@ -314,8 +315,8 @@ impl SeriesWindow {
     }
 }
 
-/// Returns the newest sample of a series, if it is in the window and can be taken from the head. It can't if the series
-/// may have histograms, or if that sample may have been deleted.
+/// Returns the newest sample of a series from its head. Returns `None` if that sample is outside of the window or may
+/// have been deleted, or if the series may have histograms.
 #[inline(always)]
 pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
     let is_in = |set: &RoaringBitmap| !set.is_empty() && set.contains(id);
@@ -327,8 +328,8 @@ pub(super) fn newest(state: &State, view: &View, id: u32) -> Option<Sample> {
 
 /// Copies what the query needs of a series.
 pub(super) fn hold(state: &State, view: &Arc<View>, id: u32, newest_only: bool) -> Held {
-    // The head is not enough with archived days: backfill may repeat an archived sample, and then the archived one
-    // wins.
+    // Don't take this shortcut if the window has archived days. Backfill may repeat the timestamp of an archived
+    // sample, and then the archived sample wins over the one in the head.
     if newest_only
         && view.archived.is_none()
         && let Some(sample) = newest(state, view, id)

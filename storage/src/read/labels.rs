@@ -47,7 +47,7 @@ impl Shard {
         limit: usize,
         limits: &SelectLimits,
     ) -> Result<Vec<Labels>, StorageError> {
-        // One series more than allowed is enough to refuse the request.
+        // Read at most one series more than the limit allows, which is enough to know that the request must be refused.
         let too_many = usize::try_from(limits.max_series.saturating_add(1)).unwrap_or(usize::MAX);
         let limit = limit.min(too_many);
         let first: BTreeSet<Labels> = self.list(
@@ -107,8 +107,8 @@ impl Shard {
         Ok(values)
     }
 
-    /// Builds a list in two steps. Under the lock, `in_memory` makes it from the matching series that were active in
-    /// the activity spans that the window touches. Then `on_disk` adds to it for each index block.
+    /// Builds a list in two steps. First `in_memory` creates the list, under the lock. It gets the matching series of
+    /// the activity spans that the window touches. Then `on_disk` adds to the list, once for each index block.
     fn list<T: Default>(
         &self,
         (tenant, matcher_sets, (start_ms, end_ms)): (&str, &[Vec<Matcher>], (i64, i64)),

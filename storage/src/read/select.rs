@@ -69,7 +69,7 @@ impl SelectedSeries {
         self.held.samples(out)
     }
 
-    /// Returns how many series this one stands for, which is more than one only under [`Needs::count_only`].
+    /// Returns the number of series that this value represents, which is more than one only with [`Needs::count_only`].
     pub fn stands_for(&self) -> u32 {
         match self.held {
             Held::Newest(_, series) => series,
@@ -152,7 +152,7 @@ impl Shard {
             if any_starts
                 && let Some(hidden_series) = table.find(tenant, hidden_start_labels(&labels).as_bytes())
             {
-                // Ids fit in 32 bits, see `SERIES_MAX`.
+                // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
                 held = Held::WithStarts(Box::new([held, take(hidden_series as u32)]));
             }
             bytes += held.copied_bytes();

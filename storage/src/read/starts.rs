@@ -31,7 +31,7 @@ pub fn hidden_delta_labels(canonical: &[u8]) -> Labels {
 }
 
 fn with_label(bytes: &[u8], (name, value): (&str, &str)) -> Labels {
-    // Lengths below 128 are one byte.
+    // The lengths are below 128, so each varint is a single byte.
     let mut own = vec![name.len() as u8];
     own.extend_from_slice(name.as_bytes());
     own.push(value.len() as u8);

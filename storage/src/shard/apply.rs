@@ -120,8 +120,8 @@ impl Shard {
         };
         state.changes.begin(position.index);
         if matches!(entry.command, Command::Time(_)) {
-            // Start the removal time before the clock advances. Otherwise the first `Time` entry would move the
-            // watermark by the leader's clock in its header.
+            // Set a removal time before the clock advances. Otherwise the first `Time` entry would move the watermark
+            // according to the leader's clock in the entry's header.
             state.clock.allow_removal(i64::MIN);
         }
         if state.clock.is_set_back_by(now_ms) {
@@ -289,10 +289,10 @@ impl Shard {
 /// The bounds in force for one part.
 #[derive(Clone, Copy, Debug)]
 struct Rules {
-    /// Earlier samples are refused.
+    /// Samples before this time are refused.
     watermark_ms: i64,
-    /// Whether earlier samples are refused because their days are closed for the archive, and not because they have
-    /// expired.
+    /// Whether samples before `watermark_ms` are refused because their days are closed for the archive, and not because
+    /// they have expired.
     is_closed: bool,
     ahead_ms: i64,
     ooo_window_ms: u64,
@@ -420,16 +420,16 @@ struct PartRun<'a> {
     histogram_bytes: u64,
 }
 
-/// Whether a sample with this time can be written by its series' id. If not, the sender is asked for the labels. That
-/// happens if the tenant has no series with this id, or if the series has ended or first has to be admitted under the
-/// limits.
+/// Whether a sample with this time can be written by its series' id. If not, the id is recorded in `outcome` as
+/// unknown, so that the sender retries with labels. That happens if the tenant has no series with this id, if the
+/// series has ended, or if it is inactive and first has to be admitted under the limits.
 fn takes_by_id(
     (table, activity): (&mut SeriesTable, &Activity),
     (tenant, id): (Option<u32>, u64),
     timestamp_ms: i64,
     outcome: &mut PartOutcome,
 ) -> bool {
-    // Ids fit in 32 bits, see `SERIES_MAX`.
+    // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
     let has_room = || !activity.is_current(timestamp_ms) || activity.active().contains(id as u32);
     let takes = table.head_of(tenant, id).is_some() && has_room();
     if !takes {
@@ -511,7 +511,7 @@ impl PartRun<'_> {
         };
         if matches!(verdict, Verdict::Stored) {
             self.histogram_bytes += row.encoded.len() as u64 + HISTOGRAM_BYTES;
-            // Ids fit in 32 bits, see `SERIES_MAX`.
+            // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
             self.with_histograms.insert(id as u32);
         }
         Ok(verdict)
@@ -527,7 +527,8 @@ impl PartRun<'_> {
         value: Value<'_>,
     ) -> Result<Verdict, StorageError> {
         if timestamp_ms < self.rules.watermark_ms || timestamp_ms == i64::MIN {
-            // Samples before the watermark are gone, so a duplicate can't be detected there.
+            // Reject the sample even if it is a resend. Samples before the watermark are gone, so a duplicate can't be
+            // detected there.
             return Ok(Verdict::Rejected(RejectReason::TooOld));
         }
         if timestamp_ms > head.newest_ms {
@@ -544,7 +545,7 @@ impl PartRun<'_> {
 
     /// Whether the newest sample of a series is the float whose bits the head holds.
     fn newest_is_known(&self, id: u64) -> bool {
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         let id = id as u32;
         let doubtful = |set: &RoaringBitmap| !set.is_empty() && set.contains(id);
         !doubtful(self.vacant) && !doubtful(self.with_histograms)
@@ -607,7 +608,7 @@ impl PartRun<'_> {
         if let Some(stored) = self.lookup_float((head, arena), id, timestamp_ms)? {
             return Ok(Some(matches!(value, Value::Float(bits) if bits == stored)));
         }
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         if self.with_histograms.is_empty() || !self.with_histograms.contains(id as u32) {
             return Ok(None);
         }

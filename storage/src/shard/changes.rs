@@ -1,9 +1,10 @@
-//! When each time range last changed, for the query cache and the fit cache.
+//! Tracks when each time range last changed, for the query cache and the fit cache.
 //!
-//! This is kept in memory only. A range that isn't remembered counts as changed by the latest entry that may have
-//! changed it. After a start, that is the entry at which the state was loaded. A result that was right at one entry is
-//! still right at a later one if none of its inputs has changed in between. It doesn't matter which replicas were
-//! asked, as all apply the same log.
+//! This information is kept in memory only. If a range isn't remembered, it counts as changed by the latest entry that
+//! could have changed it. After a restart, that is the entry at which the state was loaded.
+//!
+//! A result that was correct at one entry is still correct at a later entry if none of its inputs has changed in
+//! between. It doesn't matter which replicas were asked, as all of them apply the same log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,17 +12,19 @@ use crate::error::StorageError;
 use crate::shard::Shard;
 
 const SPAN_BITS: u32 = 16;
-/// The length of the time spans that are tracked. It is about a minute, so that the periodic writes of agents leave all
-/// but the newest samples untouched. It is a power of two, so that a shift finds the span.
+/// The length of the time spans that are tracked. It is about a minute, so that the periodic writes of agents mark only
+/// the newest samples as changed. It is a power of two, so that a shift finds the span.
 pub const CHANGE_SPAN_MS: i64 = 1 << SPAN_BITS;
-/// The maximum number of spans that are remembered, which covers three days of punctual samples in about 100 KB.
+/// The maximum number of spans that are remembered. If samples arrive on time, that covers three days, and takes about
+/// 100 KB.
 const SPANS_MAX: usize = 4_096;
 /// The maximum number of tenants whose deletions and backfills are tracked separately.
 const TENANTS_MAX: usize = 1_024;
 /// An empty range of spans.
 const NONE: (i64, i64) = (i64::MAX, i64::MIN);
 
-/// The last changes of samples. Deletions and backfills, which reach far back, don't count for other tenants.
+/// Records which entries last changed the samples. Deletions and backfills can affect long time ranges, so they are
+/// tracked by tenant, and don't count as changes for other tenants.
 #[derive(Debug)]
 pub(crate) struct Changes {
     /// Ordinary writes, of all tenants together.
@@ -29,7 +32,7 @@ pub(crate) struct Changes {
     /// The backfills of all tenants together. They count as changes only for tenants that have made a backfill.
     backfilled: Spans,
     tenants: BTreeMap<String, OfTenant>,
-    /// The entry that is being applied.
+    /// The index of the entry that is being applied.
     entry: u64,
     /// Whether the part that is being applied is a backfill.
     is_backfill: bool,
@@ -37,7 +40,7 @@ pub(crate) struct Changes {
     current: (i64, i64),
 }
 
-/// The last entries that changed one tenant's past.
+/// The last entries that changed older samples of one tenant.
 #[derive(Debug, Default)]
 struct OfTenant {
     /// The last entry that may have changed any sample of the tenant.
@@ -48,9 +51,9 @@ struct OfTenant {
 /// The last change of each span of time.
 #[derive(Debug, Default)]
 struct Spans {
-    /// By the span's number, the index of the last entry that changed it.
+    /// For each span number, the index of the last entry that changed the span.
     spans: BTreeMap<i64, u64>,
-    /// An upper bound of the last change of every span that is not in `spans`.
+    /// For the spans that are not in `spans`, an upper bound on the index of the last entry that changed them.
     others: u64,
 }
 

@@ -45,7 +45,8 @@ impl Shard {
         if state.clock.limits().active_series {
             whole.extend(series.iter().filter(|id| {
                 let (oldest_ms, newest_ms) = state.table.life_ms(u64::from(*id));
-                // A series without samples is deleted if the window covers every time that it could have.
+                // A series without samples is deleted if the window covers every timestamp that a sample of it could
+                // have.
                 let life_ms = if oldest_ms > newest_ms {
                     (watermark_ms, state.clock.now_ms)
                 } else {
@@ -56,8 +57,8 @@ impl Shard {
         }
         let mut lives = Lives(i64::MAX, i64::MIN);
         let in_window = matching_in_window(state, &mut series, start_ms, end_ms);
-        // Delete the expired samples too. A series may forget its bounds here, so no later deletion would find them,
-        // and they would come back with a longer retention.
+        // Delete the expired samples too. A series may forget the bounds of its timestamps here, so no later deletion
+        // would find these samples, and they would come back with a longer retention.
         let is_expired = start_ms <= watermark_ms && !mutant!("deletion_spares_expired_samples");
         let start_ms = if is_expired { i64::MIN } else { start_ms };
         for id in in_window {
@@ -86,7 +87,7 @@ impl Shard {
         Ok(())
     }
 
-    /// Takes the samples of an inclusive window out of what a flush is writing.
+    /// Removes the samples in an inclusive window from the frozen chunks that a flush is writing.
     pub(super) fn remove_from_frozen(
         &self,
         state: &mut State,
@@ -174,7 +175,7 @@ impl Shard {
         let Some(known) = state.table.state_of(id).filter(|s| s.newest_ms <= end_ms) else {
             return Ok(());
         };
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         let short = id as u32;
         if start_ms <= known.oldest_ms.max(watermark_ms) {
             // Nothing is left: the series is as if it had never had a sample.
@@ -187,7 +188,8 @@ impl Shard {
             let _ = state.table.restore(id, nothing);
             state.vacant.remove(short);
         } else if start_ms <= known.newest_ms {
-            // The newest timestamp still orders later samples, although its sample is gone.
+            // The newest sample is deleted, but its timestamp still decides whether later writes are in order. Record
+            // that the value in the head is no longer valid.
             state.vacant.insert(short);
         }
         Ok(())

@@ -1,8 +1,10 @@
-//! Ends series. A series that is not active and that nobody writes to accepts no more samples, and the next flush moves
-//! it to an index block. So memory grows with the series that are being written, not with all that the retention holds.
+//! Ends series. An inactive series that nobody writes to is *ended*: it accepts no more samples, and the next flush
+//! moves it to an index block. So memory grows with the series that are being written, not with all series within the
+//! retention.
 //!
-//! Which series end, and when, follows from the log alone. A write that names the id of an ended series is answered
-//! like one with an unknown id, and labels that are sent again get a new id. Readers join the parts by their labels.
+//! The log alone determines which series end, and when. A write that uses the id of an ended series gets the same
+//! response as a write with an unknown id, and labels that are sent again get a new id. Readers join the samples of all
+//! ids that have the same labels.
 
 use roaring::RoaringBitmap;
 
@@ -10,11 +12,12 @@ use crate::error::StorageError;
 use crate::index::activity::span_of;
 use crate::shard::{Shard, State};
 
-/// A round of ending series also begins after this many registrations, if these are at least a quarter of the series
-/// that have not ended. That is needed because a backfill can arrive much faster than the log's time passes.
+/// The number of registrations after which a *round*, which is a pass that ends inactive series, begins early. The new
+/// series must also be at least a quarter of the series that have not ended. Early rounds are needed because a backfill
+/// can arrive much faster than the log's time passes.
 ///
-/// A round rarely ends the series that were registered since the round before it. So with a half instead of a quarter,
-/// the number of series would never fall.
+/// A round rarely ends the series that were registered since the previous round. So if the threshold were a half
+/// instead of a quarter, the number of series would never fall.
 const REGISTERED_MIN: u64 = 16_384;
 
 impl Shard {

@@ -1,8 +1,8 @@
 //! Flushes in two steps.
 //!
-//! `begin_flush` seals the head at the applied index and ingests its rows, to which nothing refers yet. The returned
-//! meta row makes them take effect, in the same synced write as the log's next batch. `commit_flush` then shows them to
-//! readers and drops the sealed head.
+//! `begin_flush` seals the head at the applied index and ingests its rows, to which nothing refers yet. It returns a
+//! meta row that makes the rows take effect, and that is written in the same synced write as the log's next batch.
+//! `commit_flush` then shows the rows to readers and drops the sealed head.
 //!
 //! After a crash before the meta row is durable, the rows are not listed: reopening deletes them, and the log is
 //! replayed. After a later crash, reopening finds them listed.
@@ -108,7 +108,7 @@ impl Drop for PendingFlush {
 struct Sealed {
     meta: ShardMeta,
     frozen: Arc<Frozen>,
-    /// The id, tenant and labels of each series that no flush has contained.
+    /// The id, tenant and labels of each series that has never been flushed.
     new_series: Vec<(u64, String, Labels)>,
     states: Vec<SeriesState>,
     activity: Activity,
@@ -229,8 +229,8 @@ impl Shard {
         let buckets = Buckets::of(&frozen, number);
         state.next_block = buckets.map_or(number + 1, |buckets| buckets.next_number());
         let watermark_ms = state.clock.watermark_ms;
-        // Leave out, and so delete, the blocks that lie entirely before the retention watermark, and those of archived
-        // days.
+        // Keep only the blocks that are still needed. Blocks that lie entirely before the retention watermark and
+        // blocks of archived days are left out of the meta row, which deletes them.
         let kept = state.flushed.blocks().iter().filter(|g| g.max_ms >= watermark_ms);
         let mut blocks: Vec<Block> = kept.copied().collect();
         state.tombstones.drop_hidden(&mut blocks);
@@ -281,7 +281,7 @@ impl Shard {
         };
         let first_new = previous.map_or(1, |meta| meta.next_id);
         let table = &state.table;
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         let stays = |id: &u64| !moved.ids.contains(*id as u32);
         let new_series = (first_new..table.next_id())
             .filter(stays)
@@ -387,7 +387,7 @@ impl Shard {
             .map_err(StorageError::rocks(self.key.shard, "writing the meta row"))
     }
 
-    /// Writes the sealed samples, a block for each bucket, without ingesting them.
+    /// Writes the sealed samples as one block per bucket, without ingesting the blocks.
     fn write_blocks(&self, sealed: &Sealed) -> Result<Vec<WrittenBlock>, StorageError> {
         let Some(buckets) = sealed.buckets else {
             return Ok(Vec::new());
@@ -495,7 +495,8 @@ impl Shard {
         if !pending.left_out.is_empty() {
             *Arc::make_mut(&mut state.deleted) -= &pending.left_out;
         }
-        // Moved series that were registered since the previous flush have no label rows.
+        // Delete the label rows of the series that have left memory. Moved series that were registered since the
+        // previous flush never got label rows, so leave them out.
         let first_new = state.flushed.meta.as_ref().map_or(1, |meta| meta.next_id);
         let mut with_rows = pending.moved.clone();
         with_rows.remove_range(first_new as u32..);

@@ -1,5 +1,5 @@
-//! The part of a flush that moves ended series to index blocks, and rewrites existing index blocks. In this file, a
-//! block is an index block.
+//! The part of a flush that moves ended series to index blocks, and rewrites existing index blocks. In this file,
+//! *block* means an index block.
 //!
 //! A new block absorbs the tenant's blocks that are at most twice as large, up to the size of a full block. So there
 //! are few small blocks, and a series is rewritten only a few times. Blocks with deleted series are rewritten without
@@ -20,17 +20,19 @@ use crate::disk::sst::SstFile;
 use crate::error::StorageError;
 use crate::shard::{Shard, State};
 
-/// A block is built in memory, and is full with this many series or bytes of labels.
+/// The limits on the series and on the bytes of labels in one block. They are needed because a block is built in
+/// memory.
 const BLOCK_SERIES_MAX: u64 = 1 << 17;
 const BLOCK_LABEL_BYTES_MAX: u64 = 32 << 20;
-/// One flush moves about this many full index blocks out of memory, and rewrites about as many. The rest waits.
+/// About how many full index blocks one flush writes from memory, and also about how many it rewrites. Any further work
+/// waits for the next flush.
 const BLOCKS_PER_FLUSH: u64 = 2;
 /// The number of ended series in memory that justifies an early flush.
 const ENDED_MAX: u64 = 1 << 16;
 /// The maximum number of files that are ingested in one step.
 const FILES_MAX: usize = 16;
 
-/// Series that are to be in a block.
+/// The series that are collected for the next block.
 #[derive(Default)]
 struct Batch {
     series: Vec<(EndedSeries, Labels)>,
@@ -111,7 +113,7 @@ impl Shard {
         self.state.read().table.ended().len() >= ENDED_MAX
     }
 
-    /// Ingests the index blocks of a flush, and brings the blocks and the deleted series of its meta row up to date.
+    /// Ingests the index blocks of a flush. Updates the list of index blocks and the set of deleted series in `meta`.
     pub(super) fn write_index(&self, meta: &mut ShardMeta, mut moved: Moved) -> Result<(), StorageError> {
         if mutant!("ended_series_not_flushed") {
             moved.by_tenant.clear();
@@ -147,7 +149,7 @@ struct IndexFlush<'a> {
     /// The new meta row, which still lists the old blocks.
     meta: &'a ShardMeta,
     index_blocks: IndexBlocks,
-    /// Deleted series in blocks that stay.
+    /// The deleted series in the blocks that are not rewritten.
     deleted: RoaringBitmap,
     /// The number of series in the blocks that were rewritten because they had deleted series.
     rewritten: u64,

@@ -53,7 +53,7 @@ use crate::shard::retire::StaleLabels;
 /// The state that a restart finds without replaying the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DurableState {
-    /// The last entry contained; the log replays from the next one.
+    /// The last entry that the durable state includes. The log is replayed from the next entry.
     pub position: Option<LogPosition>,
     /// The membership at that entry, as the log gave it.
     pub membership: Option<Bytes>,
@@ -84,7 +84,7 @@ pub struct ShardStats {
     pub generations: u64,
     /// Days in the archive.
     pub archived_days: u64,
-    /// Columns of live blocks.
+    /// The number of columns in live blocks.
     pub flushed_chunks: u64,
     /// Samples in live blocks.
     pub flushed_samples: u64,
@@ -100,7 +100,7 @@ pub struct ShardStats {
     pub exemplars_and_metadata: ExemplarAndMetadataCounts,
     /// Deletions that still hide flushed samples.
     pub tombstones: u64,
-    /// The highest "now" applied, Unix milliseconds.
+    /// The log's time, which is the highest `now_ms` of the applied entries, in Unix milliseconds.
     pub now_ms: i64,
     /// The time before which samples are gone, in Unix milliseconds.
     pub watermark_ms: i64,
@@ -157,7 +157,7 @@ pub(crate) struct State {
     pub(crate) columns: Columns,
     pub(crate) lookups: LookupCache,
     pub(crate) predecessors: PredecessorCache,
-    /// Ended series that are deleted whole or expired, and may be in an index block.
+    /// The ended series that have been completely deleted or have expired, but may still be in an index block.
     pub(crate) deleted: Arc<RoaringBitmap>,
     pub(crate) tombstones: Arc<Tombstones>,
     pub(crate) archived: Arc<Archived>,
@@ -237,7 +237,7 @@ pub(crate) enum Gate {
     Idle,
     /// Between `begin_flush` and its commit.
     Flushing,
-    /// A received snapshot is being switched to.
+    /// The shard is switching to a snapshot that it has received.
     Installing,
 }
 
@@ -251,7 +251,7 @@ pub struct Shard {
     pub(crate) state: RwLock<State>,
     pub(crate) gate: Mutex<Gate>,
     pub(crate) gate_changed: Condvar,
-    /// Rows that left the durable state, waiting for their last reader.
+    /// Ranges of rows that the durable state no longer lists. They are deleted when their last reader is done.
     pub(crate) retired: Mutex<Vec<Arc<RowRange>>>,
     pub(crate) stale_labels: Mutex<StaleLabels>,
     pub(crate) expiries: Mutex<Expiries>,
@@ -438,14 +438,15 @@ impl Shard {
         if Arc::strong_count(self) > 1 {
             return true;
         }
-        // A selection or a snapshot pins rows without holding the shard.
+        // Also check the rows, because a selection or a snapshot pins them without holding a reference to the shard.
         let state = self.state.read();
         let retired = self.retired.lock();
         let mut ranges = state.flushed.ranges().chain(retired.iter());
         Arc::strong_count(&state.flushed) > 1 || ranges.any(|range| Arc::strong_count(range) > 1)
     }
 
-    /// Makes later calls that change the shard or query its samples fail. The first reason stays.
+    /// Makes all later calls that change the shard or query its samples fail. If the shard is already poisoned, the
+    /// first reason is kept.
     pub(crate) fn poison(&self, reason: &str) {
         if self.poison.set(reason.to_owned()).is_ok() {
             tracing::error!(
@@ -499,7 +500,8 @@ impl Shard {
                 kept.push(range);
             }
         }
-        // Readers of an older meta row need the labels of series that were retired since.
+        // Keep the label rows of retired series while an older meta row has readers, because those readers still need
+        // the labels.
         let read_by_older = kept.iter().any(|range| range.cf == CF_SERIES);
         *retired = kept;
         if read_by_older {

@@ -134,7 +134,7 @@ pub(crate) fn load(db: &Db, key: ReplicaKey, meta: ShardMeta) -> Result<State, S
 struct Loaded {
     table: SeriesTable,
     metrics: Metrics,
-    /// Series that have rows and are retired.
+    /// The retired series that still have label rows.
     retired: RoaringBitmap,
 }
 
@@ -171,7 +171,7 @@ fn load_labels(
             None => return Err(damaged("there are too many series")),
         }
         if meta.ended.waiting.contains(short) {
-            // A later series may have the same labels.
+            // End the series at once, because a series that is loaded later may have the same labels.
             loaded.table.end([short]);
         }
         loaded.metrics.set(id, metric_number(tenant, &labels));

@@ -1,11 +1,11 @@
 //! Retires series, which removes them from memory. A series is retired when it has no sample left within the retention,
 //! and from format level 6 on also when it is deleted completely.
 //!
-//! Which series are retired, and when, follows from the log alone: retention drops whole spans of activity
+//! The log alone determines which series are retired, and when: retention drops whole spans of activity
 //! (`activity.rs`), and a series is retired with the last span that contains it. Its id is never used again. A write
-//! that names the id is answered like one with an unknown id, and labels that are sent again get a new id.
+//! that uses the id gets the same response as a write with an unknown id, and labels that are sent again get a new id.
 //!
-//! On disk, a series exists as long as an activity row names it. Its label row is deleted after the next flush, once no
+//! On disk, a series exists as long as an activity row lists it. Its label row is deleted after the next flush, once no
 //! reader uses an older flush. Its columns are removed with their block, or by a compaction.
 
 use std::sync::Arc;
@@ -78,7 +78,7 @@ impl Shard {
         self.end_series(state)
     }
 
-    /// Forgets series in memory that have no sample left that anyone can read.
+    /// Removes the series in `gone` from memory. They must have no readable samples left.
     pub(crate) fn retire_series(&self, state: &mut State, gone: &RoaringBitmap) -> Result<(), StorageError> {
         if gone.is_empty() {
             return Ok(());

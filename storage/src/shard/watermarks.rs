@@ -25,7 +25,8 @@ impl Shard {
         self.change_watermarks(state, |state| {
             state.clock.set_limits(limits);
             if limits.active_series {
-                // Recompute the tenants' watermarks, which may still be where an earlier format level left them.
+                // Recompute the tenants' watermarks, because they may still have been computed by the rules of an
+                // earlier format level.
                 let wanted = state.retentions.wanted();
                 let wanted = wanted.map(|(tenant, ms)| (tenant.to_owned(), ms)).collect();
                 state.retentions.replace(wanted, &state.clock);

@@ -35,7 +35,7 @@ use crate::snapshot::{
 
 /// The largest frame accepted, in bytes.
 const FRAME_BYTES_MAX: usize = 64 << 20;
-/// Length, kind and checksum around a payload.
+/// The size of a frame's length, kind and checksum together.
 const FRAME_OVERHEAD: usize = 9;
 
 /// Receives a snapshot. The shard doesn't change unless [`Self::finish`] is called.
@@ -49,7 +49,7 @@ pub struct SnapshotInstall {
     finished: bool,
 }
 
-/// What the first frame sets up.
+/// The state of an install, which is created from the snapshot's first frame.
 struct Incoming {
     /// The sender's meta row, with the receiver's epoch and block numbers.
     meta: ShardMeta,
@@ -78,8 +78,8 @@ impl Shard {
         })
     }
 
-    /// Returns how many bytes the shard has of the snapshot that it is receiving, including skipped ones, or 0 if it
-    /// receives none.
+    /// Returns how many bytes of the incoming snapshot the shard has, including skipped bytes. Returns 0 if no snapshot
+    /// is being received.
     pub fn received_bytes(&self) -> u64 {
         self.received_bytes.load(Relaxed)
     }
@@ -255,7 +255,8 @@ impl SnapshotInstall {
         }
         shard.close_gate();
         let result = switch(&shard, &mut incoming);
-        // If it is unknown whether the switch is durable, the rows stay: a restart either needs them or deletes them.
+        // Delete the received rows only if the switch has certainly failed. If it may be durable, the rows stay, and a
+        // restart either uses them or deletes them.
         if result.is_err() && shard.check_poison().is_ok() {
             for range in &ours {
                 let _ = delete_range(&shard.db, shard.key.shard, range);
@@ -404,7 +405,7 @@ fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
     let number = shard.key.shard;
     crash_point!("install_before_switch");
     let mut meta = incoming.meta.clone();
-    // Loading before the switch proves that the rows are complete.
+    // Load the new state before the switch, which proves that its rows are complete.
     meta.next_block = shard.state.read().next_block;
     let mut new = open::load(&shard.db, shard.key, meta.clone())?;
     {
@@ -428,7 +429,7 @@ fn switch(shard: &Shard, incoming: &mut Incoming) -> Result<(), StorageError> {
         .db
         .write_opt(batch, &synced())
         .map_err(StorageError::rocks(number, "writing the meta row of a snapshot"));
-    // After a failed write nobody knows which state a restart would find.
+    // Poison the shard if the write has failed, because it is unknown which state a restart would find.
     shard.or_poison(written)?;
     crash_point!("install_after_switch");
     if mutant!("snapshot_not_atomic") {

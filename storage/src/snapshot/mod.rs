@@ -43,9 +43,10 @@ pub(crate) const FAMILY_SERIES: u8 = 1;
 pub(crate) const FAMILY_CHUNKS: u8 = 2;
 /// A frame of rows is closed when it has this many bytes.
 const FRAME_BYTES: usize = 512 * 1024;
-/// The bytes of rows that one call compares with what the receiver has staged.
+/// The maximum number of bytes of rows that one call of `next_chunk` compares with the rows that the receiver has
+/// staged.
 const COMPARED_BYTES: u64 = 8 << 20;
-/// Bytes of shard and replica at the front of every key.
+/// The length of the prefix of shard and replica in every key.
 pub(crate) const PREFIX_BYTES: usize = 12;
 
 /// The durable state of a shard at one position, pinned until dropped.
@@ -105,7 +106,7 @@ impl Shard {
             to: range.to.clone(),
         };
         let forgotten = usize::from(mutant!("snapshot_drops_range"));
-        // Labels registered later lie after `next_id` in the same epoch.
+        // End the range of labels at `next_id`, to exclude the series that are registered after the snapshot.
         let labels_end = self.key.labels(meta.epoch, meta.next_id);
         let labels = pin.labels.iter().map(|range| RowRange {
             to: labels_end.clone(),
@@ -148,8 +149,8 @@ impl ShardSnapshot {
     /// Makes the transfer resumable: the receiver stages the rows that arrive, and rows that it has already staged are
     /// skipped. `description` comes from the receiver's [`Shard::staged_rows`].
     ///
-    /// Returns `false` and changes nothing if a chunk was already read. It does the same below format level 6, because
-    /// the receiver must not write a staging row that older releases don't know.
+    /// Returns `false` and changes nothing if a chunk was already read, or if the shard is below format level 6. Below
+    /// that level, the receiver must not write a staging row, because older releases don't know such rows.
     pub fn resume(&mut self, description: &[u8]) -> bool {
         if !self.meta.clock.limits().active_series || !matches!(self.at, NextFrame::Meta) {
             return false;
@@ -232,15 +233,15 @@ impl ShardSnapshot {
         }
     }
 
-    /// Returns the block that a range holds and the receiver's digest, if the receiver has staged rows that may be that
-    /// block's first rows.
+    /// If the receiver has staged rows that may be the first rows of the block in this range, returns the block's
+    /// number and the receiver's digest of those rows.
     fn staged_of(&self, range: usize) -> Option<(u64, Digest)> {
         let rows = self.ranges.get(range).filter(|rows| rows.cf != CF_SERIES)?;
         let block = block_of(&rows.from)?;
         Some((block, *self.staged.get(&block)?))
     }
 
-    /// Returns the state that continues at the key `next` in a range, or else with the next range.
+    /// Returns the state that continues at the key `next` in `range`, or with the next range if `next` is `None`.
     fn after(&self, range: usize, next: Option<Vec<u8>>) -> NextFrame {
         next.map_or_else(|| self.begin(range + 1), |from| NextFrame::Rows { range, from })
     }

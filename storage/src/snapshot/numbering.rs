@@ -95,7 +95,7 @@ mod tests {
         // The two smaller blocks keep their offsets, because together they are larger than the block that has moved
         // before them.
         assert_eq!(offsets(&[7, 5, 6], &three), [0, 15, 31]);
-        // There is no room between neighbours.
+        // The staged offsets are adjacent and leave no room for the block between them, so only one of them is kept.
         assert_eq!(offsets(&[5, 1, 6], &staged([(3, 5), (4, 6)])), [0, 1, 4]);
     }
 

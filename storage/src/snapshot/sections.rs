@@ -13,7 +13,7 @@ use crate::disk::rows::{BLOCK_PREFIX_BYTES, CF_CHUNKS, KIND_INDEX, KIND_LABELS, 
 use crate::disk::staged::fingerprint;
 use crate::error::StorageError;
 
-/// The labels of this many consecutive ids are read together, so that new series change only the last of these runs.
+/// The number of consecutive ids whose label rows form one run in a backup. New series then change only the last run.
 const LABEL_RUN_IDS: u64 = 8_192;
 
 /// A block, an index block, or all rows of one other kind.
@@ -21,8 +21,8 @@ const LABEL_RUN_IDS: u64 = 8_192;
 pub struct Section {
     /// The column family, followed by the common prefix of the section's keys, without shard and replica.
     pub prefix: Vec<u8>,
-    /// Set for rows that never change. They are the same in every snapshot of this replica that has a section with this
-    /// prefix and fingerprint.
+    /// A fingerprint of the rows, which is set only if they never change. Sections with the same prefix and fingerprint
+    /// have the same rows in every snapshot of this replica.
     pub fingerprint: Option<u64>,
     /// The size of a block's rows; 0 for the other sections, which are small.
     pub bytes: u64,
@@ -34,7 +34,8 @@ pub struct Section {
 pub struct SampleSummary {
     /// The number of samples.
     pub samples: u64,
-    /// The time from which they were visible when the snapshot was taken, Unix milliseconds; `None` without samples.
+    /// The start of the time range that was visible when the snapshot was taken, Unix milliseconds. `None` if there are
+    /// no samples.
     pub oldest_ms: Option<i64>,
 }
 
@@ -110,9 +111,9 @@ impl ShardSnapshot {
         }
     }
 
-    /// Offers `take` the rows of a section from the key `from` on, which is empty at first. Keys don't include the
-    /// prefix. Returns the key to continue from if `take` has refused a row, or if a backup should begin a new object
-    /// there.
+    /// Passes the rows of a section to `take`, starting at the key `from`, which is empty in the first call. Keys don't
+    /// include the prefix. Returns the key to continue from if `take` has refused a row, or if a backup should begin a
+    /// new object at that key.
     pub fn read_section(
         &self,
         section: &Section,

@@ -19,7 +19,7 @@ pub struct Seed {
     meta: ShardMeta,
     staged: Staged,
     rows: u64,
-    /// Where the rows of a child differ from those of its parent. Empty without a split.
+    /// The differences between the rows of a child and those of its parent. Empty unless the shard is split.
     child: ChildRows,
 }
 
@@ -43,8 +43,8 @@ pub enum Needed {
 }
 
 impl Seed {
-    /// A seed of `shard` at `position`. `staged` is the description of the replica's
-    /// [staged rows](crate::Shard::staged_rows), which must be from this same seed.
+    /// Creates a seed of `shard` at `position`. `staged` describes the replica's [staged
+    /// rows](crate::Shard::staged_rows), which must come from an earlier attempt with this same seed.
     pub fn new(
         shard: u32,
         meta_row: &[u8],
@@ -66,8 +66,8 @@ impl Seed {
         })
     }
 
-    /// Until `until_ms`, samples that pass their retention are only hidden. Without this hold, the first entry after
-    /// the restore of an old backup would drop them for good.
+    /// Holds the retention watermark until `until_ms`, so that expired samples are only hidden and not removed. Without
+    /// this hold, the first entry after the restore of an old backup would drop them for good.
     pub fn hold_retention(&mut self, until_ms: i64) {
         let ShardMeta {
             clock, retentions, ..
@@ -87,7 +87,7 @@ impl Seed {
         Split::new(self.shard, self.meta.clone(), child)
     }
 
-    /// Takes a split that has read all its sections. Call it before the first frame.
+    /// Completes the split, which must have read all the sections that it needs. Call this before the first frame.
     pub fn finish_split(&mut self, split: Split<'_>) -> Result<(), StorageError> {
         self.child = split.finish(&mut self.meta)?;
         Ok(())

@@ -57,8 +57,8 @@ fn takes(child: &dyn Child, tenant: &str, labels: &Labels) -> bool {
     }
 }
 
-/// Finds what of a shard belongs to a child. [Add](Self::add) the rows of all sections that it [reads](Self::reads), in
-/// their order.
+/// Determines which data of a shard belongs to a child. The caller must [add](Self::add) the rows of every section that
+/// the split [reads](Self::reads), in the order of the sections.
 pub struct Split<'a> {
     shard: u32,
     parent: ShardMeta,
@@ -166,7 +166,8 @@ impl<'a> Split<'a> {
         meta.ended.waiting -= &self.labelled;
         meta.ended.deleted |= &self.indexed;
         hide(meta, &self.labelled | &self.indexed);
-        // Until its leader begins the new epoch, each child could otherwise fill the whole quota of the parent.
+        // Clear the quotas. Otherwise each child could use the parent's whole quota until its leader begins the new
+        // epoch.
         if !mutant!("quota_copied_to_children") {
             meta.quotas = Quotas::default();
         }
@@ -197,8 +198,8 @@ impl<'a> Split<'a> {
     }
 }
 
-/// Adds a tombstone for `series`. No reader finds these series any more, but the tombstone makes compaction rewrite
-/// every block without them.
+/// Adds a tombstone for `series`. Readers already can't find these series, but the tombstone makes compaction rewrite
+/// every block to remove their samples.
 fn hide(meta: &mut ShardMeta, mut series: RoaringBitmap) {
     let start_ms = meta.blocks.iter().map(|block| block.min_ms).min();
     let end_ms = meta.blocks.iter().map(|block| block.max_ms).max();
@@ -220,7 +221,7 @@ fn numbered(rows: impl IntoIterator<Item = Vec<u8>>) -> Rows {
     (0..).map(u64::to_be_bytes).zip(rows).collect()
 }
 
-/// Where the rows of a child differ from those of its parent.
+/// The differences between the rows of a child and those of its parent.
 #[derive(Default)]
 pub(super) struct ChildRows {
     /// The rows that replace sections, by the kind of the rows.
@@ -235,7 +236,7 @@ impl ChildRows {
         self.replacements.remove(&kind_of(prefix)?)
     }
 
-    /// Whether the child has a row of a section that is not replaced.
+    /// Whether the child keeps the row with this key. The row must be in a section that is not replaced.
     pub(super) fn keeps(&self, prefix: &[u8], key: &[u8]) -> bool {
         kind_of(prefix) != Some(KIND_LABELS)
             || series_id(key).is_none_or(|id| !self.without_labels.contains(id))

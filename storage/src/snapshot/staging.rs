@@ -19,7 +19,7 @@ use crate::disk::staged::{Digest, RESERVED_NUMBERS, Staged, StagedBlock, fingerp
 use crate::error::StorageError;
 use crate::shard::Shard;
 
-/// The largest piece, which is the most that an interruption loses. Each piece is a file of the database.
+/// The maximum size of a piece, and so the most that an interruption can lose. Each piece is a file of the database.
 const PIECE_BYTES_MAX: u64 = 64 << 20;
 /// A small snapshot has about this many pieces, so that an interruption loses only a small share of it too.
 const PIECES_MIN: u64 = 32;
@@ -66,7 +66,7 @@ impl Shard {
     }
 }
 
-/// The staged blocks, for one attempt to receive a snapshot. A shard has one at a time.
+/// The staged blocks during one attempt to receive a snapshot. A shard has at most one `Staging` at a time.
 pub(super) struct Staging {
     shard: Arc<Shard>,
     /// What is staged, including the rows of the current piece.
@@ -181,7 +181,8 @@ impl Staging {
         let offset = number - self.staged.first;
         if self.current != Some(offset) {
             self.turn_to(offset, file)?;
-            // The sender skips nothing of this block, so any rows that are staged for it are different ones.
+            // The sender is sending this block from its first row, so any rows that are staged at this offset belong to
+            // a different block. Discard them.
             self.discard(&[offset])?;
         }
         let staged = self.staged.blocks.entry(offset).or_insert_with(|| StagedBlock {
@@ -225,12 +226,13 @@ impl Staging {
     }
 
     fn store(&self) -> Result<(), StorageError> {
-        // Never write a row for a replica that was dropped.
+        // Dropping a replica poisons it, so this check ensures that no row is written for a dropped replica.
         self.shard.check_poison()?;
         self.staged.store(&self.shard.db, self.shard.key)
     }
 
-    /// Deletes all rows of these blocks, also those that a failed attempt ingested and didn't describe.
+    /// Deletes all rows of these blocks, including rows that a failed attempt has ingested without recording them in
+    /// the staging row.
     fn discard(&mut self, offsets: &[u64]) -> Result<(), StorageError> {
         let described = offsets
             .iter()

@@ -10,16 +10,17 @@ use crate::shard::Shard;
 /// The label that names the metric.
 pub(crate) const METRIC: &str = "__name__";
 
-/// Bytes of memory that series take, by part. Estimates: allocators round up.
+/// The memory that series take, in bytes, broken down by purpose. These are estimates, because allocators round sizes
+/// up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeriesMemory {
     /// State of series, and the table that finds a series by its labels.
     pub series: u64,
     /// Each series' list of label pairs.
     pub labels: u64,
-    /// Label names and values, each kept once a shard.
+    /// Label names and values, each of which is stored once per shard.
     pub symbols: u64,
-    /// Label pair → series.
+    /// The postings, which map each label pair to its series.
     pub postings: u64,
     /// Samples that are not flushed.
     pub chunks: u64,
@@ -35,7 +36,7 @@ impl SeriesMemory {
 /// The values of one label.
 #[derive(Clone, Debug, Default)]
 struct Label {
-    /// Series by value.
+    /// The number of series that have each value.
     values: HashMap<String, u64>,
     /// Length of the value, summed over series.
     value_bytes: u64,
@@ -44,7 +45,7 @@ struct Label {
 /// Cardinality of the series of one tenant, summed over shards with [`Self::add`].
 #[derive(Clone, Debug, Default)]
 pub struct Cardinality {
-    /// Series that got a sample since the time asked for.
+    /// The number of series that got a sample since the requested time.
     pub active_series: u64,
     /// The series of the tenant that have not ended.
     pub registered_series: u64,
@@ -58,8 +59,8 @@ pub struct Cardinality {
 }
 
 impl Cardinality {
-    /// Adds the series of `tenant` in a shard that got a sample at or after `since_ms` (Unix
-    /// milliseconds). The shard is locked while one label's values are counted, not for all at once.
+    /// Adds a shard's series of `tenant` that got a sample at or after `since_ms` (Unix milliseconds). The shard is
+    /// locked separately for each label, and not for the whole call.
     pub fn add(&mut self, shard: &Shard, tenant: &str, since_ms: i64) {
         let mut active = RoaringBitmap::new();
         let names: Vec<String> = {
@@ -133,7 +134,7 @@ impl Cardinality {
         )
     }
 
-    /// The labels whose values are the longest, summed over series; most first.
+    /// Returns the labels with the largest total length of values over all series, largest first.
     pub fn value_bytes_by_label(&self, limit: usize) -> Vec<(String, u64)> {
         let labels = self.labels.iter();
         top(

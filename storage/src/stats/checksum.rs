@@ -19,7 +19,7 @@ use crate::read::exemplars_and_metadata::series_labels;
 use crate::read::held::copy_head;
 use crate::shard::{LogPosition, Shard, State};
 
-/// Bytes of rows kept while all series are read.
+/// The maximum size of the rows that are cached while all series are read.
 const READER_BYTES_MAX: usize = 32 << 20;
 
 /// A shard's content in a few numbers.
@@ -32,7 +32,7 @@ pub struct LogicalChecksum {
     pub checksum: u64,
     /// The number of series with samples. A label set that ended and was registered again counts once for each id.
     pub series: u64,
-    /// Samples.
+    /// The number of samples.
     pub samples: u64,
 }
 
@@ -214,7 +214,7 @@ impl Digest {
         }
     }
 
-    /// Adds a series; one without samples leaves no trace.
+    /// Adds a series to the checksum. A series without samples doesn't affect the result.
     fn add(
         &mut self,
         tenant: &str,

@@ -61,9 +61,9 @@ impl CodecStats {
 /// Flushed chunks of all tenants, over shards.
 #[derive(Clone, Debug, Default)]
 pub struct ChunkStats {
-    /// Samples of a chunk.
+    /// The distribution of the number of samples per chunk.
     pub samples: Sizes,
-    /// Bytes of a chunk, without its timestamps.
+    /// The distribution of the size of a chunk in bytes, without its timestamps.
     pub bytes: Sizes,
     by_codec: BTreeMap<u8, CodecStats>,
     histograms: CodecStats,
@@ -74,7 +74,7 @@ impl ChunkStats {
     /// Adds the chunks of a shard's newest block, and then those of older blocks as long as the total size stays within
     /// `bytes_max`.
     pub fn add(&mut self, shard: &Shard, bytes_max: u64) -> Result<(), StorageError> {
-        // Pins the rows.
+        // Holding `flushed` keeps the rows from being deleted while they are read.
         let flushed = shard.state.read().flushed.clone();
         let mut newest_first: Vec<&Block> = flushed.blocks().iter().collect();
         newest_first.order_by_key(|block| std::cmp::Reverse((block.max_ms, block.number)));

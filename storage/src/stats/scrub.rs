@@ -25,7 +25,7 @@ pub struct Scrub {
     /// The ranges that are left. The last one is being read.
     parts: Vec<ScrubRange>,
     bytes: u64,
-    /// How often damage had been noted when the scrub began.
+    /// The number of times that damage had been recorded when the scrub began.
     earlier_findings: u64,
 }
 
@@ -123,7 +123,8 @@ impl Shard {
         let noted = |error: &StorageError| self.note_damage(error);
         let Some(mut part) = scrub.parts.pop() else {
             self.check_meta_row().inspect_err(noted)?;
-            // Damage that a reader has found during the scrub may be in rows that the scrub had already passed.
+            // Clear the recorded damage, unless a reader has found damage during the scrub. That damage may be in rows
+            // that the scrub had already checked.
             self.damage.clear_unless_noted_since(scrub.earlier_findings);
             return self.damage().map_or(Ok(None), Err);
         };
@@ -139,7 +140,7 @@ impl Shard {
         Ok(Some(bytes))
     }
 
-    /// The files that hold the replica's samples and series, and maybe those of others too.
+    /// Returns the files that hold the replica's samples and series. They may also hold rows of other replicas.
     pub fn files(&self) -> Result<Vec<PathBuf>, StorageError> {
         let mut paths = Vec::new();
         for cf in [CF_CHUNKS, CF_SERIES] {

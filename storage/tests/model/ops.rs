@@ -55,12 +55,12 @@ pub enum Op {
     Membership,
     Begin,
     Commit,
-    /// All steps of a flush, or of a merge of a bucket, at once.
+    /// Runs all steps of a flush, or of a merge of a bucket, at once.
     Flush,
     CompactAndSwap,
-    /// Compacts all blocks of a bucket, without showing the result.
+    /// Compacts all blocks of a bucket, without swapping the result in.
     Compact,
-    /// Begins to show a merged block.
+    /// Begins to swap in a compacted block.
     Swap,
     /// Loses what is in memory; the flag says whether a pending flush's rows had become durable.
     Crash(bool),

@@ -24,7 +24,7 @@ pub struct Model {
     pub ids: BTreeMap<(usize, usize), u64>,
     /// The last id of each retired series.
     pub retired: BTreeMap<(usize, usize), u64>,
-    /// Ids given out.
+    /// The last id that was assigned.
     last_id: u64,
     /// Spans in which a series was registered or got a sample.
     spans: BTreeMap<(usize, usize), BTreeSet<i64>>,
@@ -72,7 +72,7 @@ impl Model {
         t.div_euclid(ACTIVITY_SPAN_MS)
     }
 
-    /// The id by which a write names a series that may have been retired.
+    /// Returns the id that a writer knows for a series, even if the series has since been retired.
     pub fn known_id(&self, key: (usize, usize)) -> Option<u64> {
         self.ids.get(&key).or_else(|| self.retired.get(&key)).copied()
     }

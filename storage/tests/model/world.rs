@@ -66,7 +66,7 @@ impl World {
     }
 
     fn write(&mut self, write: &Write) {
-        // The entry's time comes first, and may retire a series that it names.
+        // Advance the time first, as the shard does. That may retire a series that the entry writes to.
         self.model.advance(write.now_ms);
         let mut part = PartBuilder::new(TENANTS[write.tenant], 1);
         let mut ordinals = BTreeMap::new();
@@ -120,7 +120,7 @@ impl World {
             drop(pending);
         }
         self.merged = None;
-        // Two nodes never have the database open at once: the old one goes first.
+        // Close the old node first, because two nodes must not have the database open at once.
         let empty = Disk::new();
         self.node = empty.open();
         self.node = self.disk.open();
@@ -249,7 +249,8 @@ impl World {
         }
     }
 
-    /// Checks that a selection of only the newest samples gets the same ones, also with only a few labels.
+    /// Checks that a selection of only the newest samples returns the newest sample of each series in `all`, both with
+    /// all labels and with only the metric name.
     fn check_newest(
         &self,
         tenant: &str,

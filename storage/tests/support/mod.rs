@@ -66,7 +66,8 @@ impl Disk {
         }
     }
 
-    /// Returns the disk as a crash of the process would leave it right now, while the database is open.
+    /// Returns a copy of the disk in the state that a crash of the process would leave right now. The database stays
+    /// open.
     pub fn after_a_crash(&self) -> Self {
         let copy = Self::beside(&self.archive);
         for sub in ["db", "scratch"] {
@@ -164,7 +165,7 @@ impl Node {
         swapped
     }
 
-    /// Takes over what a snapshot of another node holds.
+    /// Installs a snapshot of another node.
     pub fn install(&self, snapshot: &mut ShardSnapshot) {
         let mut install = self.shard.begin_install().unwrap();
         while let Some(chunk) = snapshot.next_chunk().unwrap() {
@@ -176,7 +177,7 @@ impl Node {
     }
 }
 
-/// A replica, and the log that outlives what it has in memory.
+/// A replica together with its log, which survives the replica's crashes.
 pub struct Replica {
     pub disk: Disk,
     pub node: Node,
@@ -202,9 +203,9 @@ impl Replica {
         self.node.catch_up(&self.log)
     }
 
-    /// Loses what is in memory.
+    /// Simulates a crash: drops the state in memory, reopens the replica and replays the log.
     pub fn crash(&mut self) {
-        // Two nodes never have the database open at once: the old one goes first.
+        // Close the old node first, because two nodes must not have the database open at once.
         let empty = Disk::new();
         self.node = empty.open();
         self.node = self.disk.open();
@@ -213,7 +214,8 @@ impl Replica {
 
     /// Moves to an empty disk by installing a snapshot, if anything is durable yet.
     pub fn move_to_another_disk(&mut self) {
-        // A flush that is dropped poisons its shard, which then gives no snapshot.
+        // Commit any pending flush first. Dropping it would poison the shard, which would then refuse to take a
+        // snapshot.
         self.node.commit_pending();
         if self.node.shard.durable().position.is_none() {
             return;

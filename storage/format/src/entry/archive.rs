@@ -124,8 +124,8 @@ pub fn encode_listing_entry(now_ms: i64, listings: &[Listing]) -> Bytes {
 }
 
 /// Encodes an entry that discards the archived days with these items. `now_ms` is the leader's clock, Unix
-/// milliseconds. With `forgets_newest`, which needs format level 8, a series forgets its newest sample if that was in
-/// one of the days.
+/// milliseconds. If `forgets_newest` is set, a series whose newest sample was in one of the days forgets that sample.
+/// This option needs format level 8.
 pub fn encode_discarding_entry(now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes {
     let kind = if forgets_newest {
         KIND_ARCHIVE_FORGETTING

@@ -16,7 +16,7 @@ pub const MAX_DELETION_MATCHERS: usize = 1_000;
 pub struct Deletion {
     /// The tenant.
     pub tenant: String,
-    /// A series is selected if it passes all matchers of any set. Without a set, none is.
+    /// A series is selected if it passes all matchers of any set. If there are no sets, no series is selected.
     pub matcher_sets: Vec<Vec<Matcher>>,
     /// The first timestamp, Unix milliseconds.
     pub start_ms: i64,

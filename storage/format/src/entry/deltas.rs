@@ -36,7 +36,7 @@ pub enum Delta<'a> {
 pub(super) struct DeltaRows {
     pub(super) count: u64,
     pub(super) bytes: Vec<u8>,
-    /// The length of each delta's interval, or 0. It is empty while all are 0.
+    /// The length of each delta's interval, or 0. The buffer stays empty as long as all lengths are 0.
     pub(super) intervals: Vec<u8>,
     last_ms: i64,
     is_unsorted: bool,
@@ -143,7 +143,7 @@ pub enum Value<'a> {
     Histogram(&'a [u8]),
 }
 
-/// Reads the section of a part that has `ordinals` series of its own.
+/// Reads the section of deltas. `ordinals` is the number of series whose labels the part carries.
 pub(super) fn decode<'a>(reader: &mut Reader<'a>, ordinals: u64) -> Result<Vec<DeltaRow<'a>>, EntryError> {
     let truncated = || malformed("part", "its deltas are truncated");
     let reference = |reader: &mut Reader<'_>| match reader.varint().ok_or_else(truncated)? {

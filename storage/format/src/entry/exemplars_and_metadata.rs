@@ -54,7 +54,8 @@ impl ExemplarAndMetadataRows {
 /// Exemplars, whose series are as in `Columns::refs`, and metadata.
 pub(super) type ExemplarsAndMetadata<'a> = (Vec<StoredExemplar>, Vec<MetadataRow<'a>>);
 
-/// Reads the section behind the histograms of a part that has `ordinals` series of its own.
+/// Reads the section of exemplars and metadata, which follows the histograms. `ordinals` is the number of series whose
+/// labels the part carries.
 pub(super) fn decode<'a>(
     reader: &mut Reader<'a>,
     ordinals: u64,

@@ -1,10 +1,11 @@
-//! The native histograms of a part, after its floats.
+//! The native histograms of a part, which follow its floats.
 //!
 //! The section has the number of groups, which may be 0, and then the groups. A group holds histograms of one series,
 //! which it names by an id or by an ordinal. It begins with `length << 1 | is_ordinal` and the series. The series is
-//! stored as a signed distance from where the previous group of the same kind, id or ordinal, left off. Each histogram
-//! then has the signed difference between its timestamp and the previous one in the part, and its bytes
-//! (`histogram::bytes`) with their length.
+//! stored as a signed distance from the position at which the previous group of the same kind (id or ordinal) ended.
+//!
+//! Each histogram then has the signed difference between its timestamp and the previous timestamp in the part, followed
+//! by its length and its bytes (`histogram::bytes`).
 
 use quorate_fault::mutant;
 use quorate_series::{
@@ -97,7 +98,7 @@ pub struct HistogramRow<'a> {
     pub encoded: &'a [u8],
 }
 
-/// Reads the section of a part that has `ordinals` series of its own.
+/// Reads the section of histograms. `ordinals` is the number of series whose labels the part carries.
 pub(super) fn decode<'a>(
     reader: &mut Reader<'a>,
     ordinals: u64,

@@ -113,8 +113,8 @@ pub fn encode_quota_entry(now_ms: i64, tenant: &str, quota: Quota) -> Bytes {
     seal(out)
 }
 
-/// An entry that makes the shard return the quota that a tenant doesn't use in `epoch`. Only for shards with
-/// [`Limits::active_series`]. `now_ms` is the leader's clock, Unix milliseconds.
+/// Encodes an entry that makes the shard give back the unused part of a tenant's quota for `epoch`. It is valid only
+/// for shards with [`Limits::active_series`]. `now_ms` is the leader's clock, Unix milliseconds.
 pub fn encode_quota_return_entry(now_ms: i64, tenant: &str, epoch: u64) -> Bytes {
     let mut out = header(KIND_QUOTA_RETURN, now_ms, 160);
     put_bytes(&mut out, tenant.as_bytes());
@@ -190,7 +190,7 @@ pub enum Command<'a> {
     Delete(Deletion),
     /// Sets the quota of a tenant.
     Quota(&'a str, Quota),
-    /// Makes the shard return the quota that a tenant doesn't use in an epoch.
+    /// Makes the shard give back the unused part of a tenant's quota for an epoch.
     QuotaReturn(&'a str, u64),
     /// Sets the retentions of all tenants.
     Retentions(TenantRetentions),
@@ -204,8 +204,8 @@ pub enum Command<'a> {
     DiscardArchived {
         /// The items.
         items: Vec<ItemRef>,
-        /// Whether a series forgets its newest sample if that was in one of the days. Otherwise it refuses that sample
-        /// as a duplicate when it is written again.
+        /// Whether a series forgets its newest sample if that sample was in one of the days. If it doesn't, the series
+        /// refuses the sample as a duplicate when it is written again.
         forgets_newest: bool,
     },
 }

@@ -59,7 +59,7 @@ impl RejectReason {
 pub struct Rejection {
     /// Why the samples were refused.
     pub reason: RejectReason,
-    /// How many samples.
+    /// The number of refused samples.
     pub samples: u64,
     /// A description of the first refused sample: its series, its timestamp and the bound it broke.
     pub first: String,
@@ -123,7 +123,7 @@ impl PartOutcome {
         for ids in [&self.new_ids, &self.unknown_ids] {
             put_u64(out, ids.len() as u64);
             for id in ids {
-                // Plus one, wrapping, so that UNREGISTERED is a single zero byte.
+                // Add 1 with wrapping, so that `UNREGISTERED` is encoded as a single zero byte.
                 put_u64(out, id.wrapping_add(1));
             }
         }

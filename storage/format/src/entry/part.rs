@@ -57,8 +57,8 @@ fn version_of(histograms: u64, exemplars_and_metadata: u64, deltas: u64, has_int
     }
 }
 
-/// Builds one part. Samples keep their order; adding them series by series within one scrape, by
-/// ascending id, gives the smallest result.
+/// Builds one part. Samples keep the order in which they are added. The part is smallest if the samples of each scrape
+/// are added in ascending order of their series ids.
 #[derive(Debug)]
 pub struct PartBuilder {
     tenant: String,
@@ -175,8 +175,8 @@ impl PartBuilder {
         self.deltas.push(series, timestamp_ms, interval_ms, delta);
     }
 
-    /// Orders the deltas by time. A sum only grows at its newest sample, so a delta that follows a later one can't be
-    /// added at its own time.
+    /// Sorts the deltas by time. A sum can grow only after its newest sample, so a delta that is applied after a later
+    /// delta couldn't be added at its own timestamp.
     pub fn sort_deltas(&mut self) {
         if let Some(sorted) = self.deltas.sorted() {
             self.deltas = sorted;
@@ -300,8 +300,8 @@ impl PartBuilder {
                     return guess as u64;
                 }
             }
-            // When every series has its own timestamp, it is cheaper to store a known timestamp again. A reference to
-            // the earlier copy would end the run.
+            // When every series has its own timestamp, store the timestamp again even if it is known. That is cheaper
+            // than a reference to the earlier copy, which would end the run.
             let each_its_own = run.len == 1 || run.series_step == 1 && run.time_step == 1;
             if each_its_own
                 && reference == run.first.wrapping_add(run.len)
@@ -418,7 +418,8 @@ pub struct PartView<'a> {
 }
 
 impl<'a> PartView<'a> {
-    /// Decodes and validates everything but labels; on an error `columns` holds nothing of use.
+    /// Decodes a part, and validates everything except the labels. After an error, the content of `columns` is
+    /// unspecified.
     pub fn decode(bytes: &'a [u8], columns: &mut Columns) -> Result<Self, EntryError> {
         if bytes.len() > MAX_ENTRY_BYTES {
             return Err(EntryError::TooLarge(bytes.len()));
@@ -523,7 +524,8 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
         let series_step = u64::from(head & FLAG_SERIES_STEP != 0);
         let time_step = u64::from(head & FLAG_TIME_STEP != 0);
         let len = head >> FLAG_BITS;
-        // Every sample has at least a byte of value after the runs.
+        // Every sample takes at least one byte in the values that follow the runs, so the remaining bytes bound the
+        // length of a run.
         if len == 0 || len > (reader.remaining() as u64).saturating_sub(columns.refs.len() as u64) {
             return Err(malformed("part", "a run is empty or longer than the values"));
         }
@@ -541,7 +543,7 @@ fn decode_runs(reader: &mut Reader<'_>, series: u64, columns: &mut Columns) -> R
             .filter(|times| time_step * (len - 1) < times.len() as u64)
             .ok_or_else(|| malformed("part", "a run names a timestamp that is not there"))?;
         let tag = if ordinal { ORDINAL_BIT } else { 0 };
-        // With high churn, most runs have a single sample.
+        // A fast path, because with high churn most runs have a single sample.
         if len == 1 {
             columns.refs.push(first | tag);
             columns.timestamps.push(times[0]);

@@ -525,7 +525,7 @@ fn golden_deletion_entry() {
     let decoded = decode(&entry).unwrap();
     assert_eq!(decoded.now_ms, 1_700_000_020_000);
     assert!(matches!(decoded.command, Command::Delete(found) if found == sample_deletion()));
-    // Wherever the body is cut, with a fitting checksum, it is an error.
+    // An entry that is truncated at any offset is an error, even with a matching checksum.
     for cut in 4..entry.len() - 4 {
         let mut cut = entry[..cut].to_vec();
         cut.extend(crc32c::crc32c(&cut).to_le_bytes());

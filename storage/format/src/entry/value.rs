@@ -52,8 +52,8 @@ fn put_decimal(out: &mut Vec<u8>, mantissa: i64, exponent: usize) {
 
 /// The shortest decimal form that gives back exactly these bits.
 fn decimal(value: f64) -> Option<(i64, usize)> {
-    // If the value is a decimal with any exponent, `scaled` is an integer up to two rounding errors. That rules out
-    // most other floats.
+    // If the value has a decimal form with any supported exponent, `scaled` is an integer, apart from two rounding
+    // errors. This quick check rules out most other floats.
     let scaled = value * POWERS[EXPONENT_MAX];
     if !value.is_finite() || (scaled - scaled.round_ties_even()).abs() > scaled.abs() * (2.0 * f64::EPSILON) {
         return None;
@@ -131,7 +131,7 @@ mod tests {
             "{value}"
         );
         assert_eq!(at, len);
-        // With bytes after it the decoder takes its wide path.
+        // Append more bytes, so that the decoder takes the path that reads a whole word at once.
         out.extend([0xff; 8]);
         at = 0;
         assert_eq!(

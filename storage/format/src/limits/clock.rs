@@ -5,9 +5,10 @@ use quorate_series::MAX_CLOCK_LAG_MS;
 
 use crate::limits::Limits;
 
-/// For how long a shorter retention only hides samples, so that a mistake can be corrected. From format level 6 on.
+/// The grace period after a retention is shortened. During it, samples are only hidden and not removed, so that a
+/// mistake can be corrected. It applies from format level 6 on.
 pub const RETENTION_GRACE_MS: i64 = 3_600_000;
-/// If the log's time is further ahead of the removal time than this, the log's time may be wrong.
+/// The largest normal lag of the removal time behind the log's time. With a larger lag, the log's time may be wrong.
 const MAX_NORMAL_DELAY_MS: i64 = 3_600_000;
 /// The longest time for which a watermark is *held*, that is, kept from advancing. A restore holds it for this long.
 const MAX_HOLD_MS: i64 = 24 * 3_600_000;
@@ -15,7 +16,7 @@ const MAX_HOLD_MS: i64 = 24 * 3_600_000;
 /// The replicated clocks and limits, which applying an entry needs besides the series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clock {
-    /// The highest "now" of all entries since the last [`Self::set_back`], Unix milliseconds.
+    /// The log's time: the highest `now_ms` of all entries since the last [`Self::set_back`], Unix milliseconds.
     pub now_ms: i64,
     /// The time by which samples are removed, at most `now_ms`. `None` until an entry of format level 7 sets it.
     pub removal_ms: Option<i64>,
@@ -53,8 +54,9 @@ impl Clock {
             .unwrap_or(self.now_ms)
     }
 
-    /// Returns the time that decides which samples are refused as too old. Normally that is the log's time. While the
-    /// log's time may be wrong, it is the removal time, because the senders' clocks may be right.
+    /// Returns the time that decides which samples are refused as too old. Normally this is the log's time. If the
+    /// log's time is so far ahead that it may be wrong, the removal time is used instead, because the senders' clocks
+    /// may still be right.
     #[inline]
     pub(crate) fn admission_ms(&self) -> i64 {
         if self.now_ms.saturating_sub(self.expiry_ms()) > MAX_NORMAL_DELAY_MS {
@@ -112,7 +114,7 @@ impl Clock {
         self.advance(self.now_ms);
     }
 
-    /// When the grace period ends for a retention that is shortened now.
+    /// Returns the end of the grace period for a retention that is shortened now.
     pub(crate) fn grace_ends_ms(&self) -> i64 {
         if mutant!("shorter_retention_drops_at_once") {
             return self.expiry_ms();

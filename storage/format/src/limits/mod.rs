@@ -60,7 +60,7 @@ impl Limits {
             self.quota_epoch,
             1,
         ];
-        // Earlier releases read seven fields.
+        // Write the eighth field only if it is set, because earlier releases read exactly seven fields.
         let fields = &fields[..7 + usize::from(self.active_series)];
         put_u64(out, fields.len() as u64);
         for field in fields {
@@ -70,7 +70,8 @@ impl Limits {
 
     /// Reads what [`Self::encode`] wrote.
     pub fn decode(reader: &mut Reader<'_>) -> Option<Self> {
-        // Another count would be a limit that this program cannot enforce: refuse instead of diverging.
+        // More fields would mean a limit that this program can't enforce. Refuse them, because ignoring them would make
+        // this replica diverge.
         let fields = reader.varint().filter(|fields| (7..=8).contains(fields))?;
         Some(Self {
             ooo_window_ms: reader.varint()?,

@@ -1,9 +1,9 @@
-//! How many series a shard may register for each tenant. The cluster's limit of a tenant is shared out to shards as
-//! quotas, whose sum never exceeds it. Quotas are set by log entries, so every replica of a shard refuses the same
-//! series.
+//! How many series a shard may register for each tenant. A tenant's cluster-wide limit is divided among the shards as
+//! quotas, whose sum never exceeds the limit. Quotas are set by log entries, so every replica of a shard refuses the
+//! same series.
 //!
-//! A quota is the difference of two totals that only grow within an epoch: what the meta group has granted, and what
-//! the shard has returned. So no late or repeated grant undoes a return.
+//! A quota is the difference of two totals: what the meta group has granted, and what the shard has returned. Both
+//! totals only grow within an epoch, so a late or repeated grant can't undo a return.
 
 use std::collections::BTreeMap;
 
@@ -44,7 +44,7 @@ impl HeldQuota {
         }
     }
 
-    /// The series that count against the tenant's limit.
+    /// Returns the size of the quota, which is how much of the tenant's limit this shard takes up.
     pub fn series(&self) -> u64 {
         self.granted.saturating_sub(self.returned)
     }
@@ -97,8 +97,9 @@ impl Quotas {
         }
     }
 
-    /// Applies a grant if it belongs to the current epoch. The granted total is at least the number of `registered`
-    /// series, because the meta group has to count those when it divides the limit among the shards.
+    /// Applies a grant if it belongs to the current epoch. The first grant of an epoch is raised to the number of
+    /// `registered` series if it is lower, because the meta group has to count those series when it divides the limit
+    /// among the shards.
     pub fn set(&mut self, tenant: &str, quota: Quota, epoch: u64, registered: u64) {
         if quota.epoch == epoch
             && let Some(held) = self.held_or(tenant, HeldQuota::new(epoch, registered))
@@ -136,16 +137,16 @@ impl Quotas {
         (held.epoch == first.epoch).then_some(held)
     }
 
-    /// Enters an epoch, and forgets the quotas of other epochs, except irreplaceable ones of later epochs. A leader
-    /// that is behind may take the shard to an earlier epoch for a moment, and what was returned in the later epoch has
-    /// to survive that.
+    /// Enters an epoch, and forgets the quotas of other epochs, except irreplaceable quotas of later epochs. A leader
+    /// with outdated information may briefly take the shard back to an earlier epoch, and the record of what was
+    /// returned in the later epoch has to survive that.
     pub fn enter(&mut self, epoch: u64) {
         self.by_tenant
             .retain(|_, held| held.epoch == epoch || (held.epoch > epoch && held.is_irreplaceable()));
     }
 
-    /// Appends the encoded quotas. `with_returns` is [`super::Limits::active_series`]: no quota is returned before that
-    /// is set, and earlier releases can't read the additional fields.
+    /// Appends the encoded quotas. `with_returns` is the value of [`super::Limits::active_series`]. Until that flag is
+    /// set, no quota is returned, and the fields for returns are left out because earlier releases can't read them.
     pub fn encode(&self, with_returns: bool, out: &mut Vec<u8>) {
         put_u64(out, self.by_tenant.len() as u64);
         for (tenant, held) in &self.by_tenant {

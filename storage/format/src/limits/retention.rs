@@ -271,8 +271,8 @@ mod tests {
         assert_eq!(watermark(&all, "c", clock(100, 20)), 20);
         assert_eq!(all.reaches("a", 95 * HOUR_MS), 105 * HOUR_MS);
         assert_eq!(all.latest_watermark_ms(&clock(101, 21)), 91 * HOUR_MS);
-        // The retention gets longer and is then removed. What is gone stays gone, and the tenant's watermark stays
-        // until the common one passes it.
+        // Lengthen the retention, and then remove it. Expired samples don't come back, and the tenant's watermark stays
+        // where it is until the common watermark passes it.
         all.replace(hours(&[("a", 50)]), &clock(101, 21));
         assert_eq!(watermark(&all, "a", clock(110, 30)), 91);
         assert_eq!(all.wanted().collect::<Vec<_>>(), [("a", 50 * HOUR_MS as u64)]);

@@ -54,7 +54,7 @@ impl IndexBlock {
     }
 }
 
-/// The index blocks of a replica. Which series share a block differs between replicas.
+/// The index blocks of a replica. Replicas may group the same series into different blocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IndexBlocks {
     /// The number that the next block gets.

@@ -2,7 +2,7 @@
 //!
 //! An index block is an immutable set of rows with ended series of one tenant: their labels, the bounds of their
 //! timestamps, and for each label value the series that have it. Series are ordered as in row groups, by metric number
-//! and id, and the block's rows refer to them by their position in that order. In this module, a block is an index
+//! and id, and the block's rows refer to them by their position in that order. In this module, *block* means an index
 //! block. A reader fetches the rows that it needs through RocksDB's block cache, so a block takes no memory of its own.
 
 pub(super) mod list;

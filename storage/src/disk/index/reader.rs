@@ -22,15 +22,15 @@ use crate::disk::rows::{CF_SERIES, Db, ReplicaKey, successor};
 use crate::error::StorageError;
 
 pub(crate) const ALL_TIME: (i64, i64) = (i64::MIN, i64::MAX);
-/// A matcher that lists more values than this is tested against all values of its label instead, because each lookup
-/// reads a row.
+/// The maximum number of a matcher's listed values that are looked up one by one, since each lookup reads a row. A
+/// matcher that lists more is tested against all values of its label instead.
 const LOOKUPS_MAX: usize = 16;
 /// `POSTINGS_PER_SERIES` is the cost of reading the labels of one series, and `POSTINGS_PER_ROW` that of reading a
 /// series row. The unit is the cost of scanning one series in the postings.
 const POSTINGS_PER_SERIES: u64 = 64;
 const POSTINGS_PER_ROW: u64 = 1_024;
 
-/// The index blocks that a meta row lists. Whoever holds that meta row keeps the blocks' rows from being deleted.
+/// The index blocks that a meta row lists. Holding that meta row keeps the blocks' rows from being deleted.
 #[derive(Clone, Copy)]
 pub(crate) struct DiskIndex<'a> {
     db: &'a Db,
@@ -58,7 +58,8 @@ impl<'a> DiskIndex<'a> {
         }
     }
 
-    /// Makes reads bypass the block cache, for a pass over many series whose rows would evict those of queries.
+    /// Makes reads bypass the block cache. This is for passes over many series, which would otherwise evict the rows
+    /// that queries need.
     pub(crate) fn uncached(self) -> Self {
         Self {
             fill_cache: false,
@@ -292,7 +293,8 @@ impl<'a> IndexBlockReader<'a> {
                 positions.insert(self.row_range(number));
             }
         }
-        // Start with matchers that list their values. They cost least, and most often leave no series.
+        // Start with matchers that list their values. They are the cheapest, and the most likely to rule out all
+        // series.
         let mut matchers: Vec<&Matcher> = selection.matchers.iter().collect();
         matchers.order_by_key(|matcher| (matcher.matches_empty(), matcher.values().is_none()));
         for matcher in matchers {

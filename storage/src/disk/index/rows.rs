@@ -12,9 +12,9 @@ use crate::frame::{open_row, put_bitmap, seal, take_bitmap};
 use crate::head::series::SeriesTable;
 
 const VERSION: u8 = 1;
-/// Series in one series row.
+/// The number of series in one series row.
 pub(super) const ROW_SERIES: u32 = 256;
-/// Series in one hash row, on average.
+/// The average number of series in one hash row.
 const HASH_ROW_SERIES: u32 = 512;
 
 /// The first byte of a row's key within its block. Rows are written in this order.

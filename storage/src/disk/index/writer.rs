@@ -19,7 +19,8 @@ const POSTINGS_ROW_BYTES: usize = 8 * 1024;
 /// A callback that takes a row and its key within the block.
 type Put<'p> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'p;
 
-/// Gives `put` the rows of a block with these series, in the order of their keys. There is at least one series.
+/// Encodes a block with these series, and passes its rows to `put` in the order of their keys. There must be at least
+/// one series.
 pub(crate) fn write_block(
     number: u64,
     mut series: Vec<(EndedSeries, Labels)>,
@@ -90,7 +91,7 @@ fn write_hashes(series: &[(EndedSeries, Labels)], put: &mut Put<'_>) -> Result<(
 struct Pair<'l> {
     label: LabelPair<'l>,
     positions: Vec<u32>,
-    /// The pair's index among the pairs of the last series row that had it.
+    /// The pair's index within the list of pairs of the most recent series row that contains it.
     in_row: u32,
 }
 

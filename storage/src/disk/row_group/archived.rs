@@ -1,4 +1,5 @@
-//! The rows of an archived day. Their keys are those of a block, without shard, replica and block.
+//! The rows of an archived day. They have the keys of a local block, without the prefix of shard, replica and block
+//! number.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,11 +15,11 @@ use crate::error::StorageError;
 
 /// A scan requests this many frames together.
 const SCAN_FRAMES: usize = 128;
-/// Up to this many frames with a day's rows of timestamps are requested in advance, whether or not they are needed.
-/// Which frames a series needs is known only after its row groups are read.
+/// The maximum number of frames with a day's rows of timestamps that are prefetched. They are fetched speculatively,
+/// because the frames that a series needs are known only after its row groups are read.
 const MAX_TIMES_FRAMES: usize = 32;
 
-/// An archived day whose directory is read.
+/// An archived day whose directory of frames has been read.
 #[derive(Clone, Debug)]
 pub(crate) struct ArchivedRows {
     archive: Arc<dyn Archive>,
@@ -88,7 +89,7 @@ impl ArchivedRows {
         }
     }
 
-    /// The frames that a search for the rows from one key to another reads.
+    /// Returns the frames that have to be read to search for the rows with keys from `first` to `last`.
     pub(crate) fn frames_between(&self, first: &[u8], last: &[u8]) -> Range<usize> {
         let frame = |key: &[u8]| self.directory.frame_of_key(&key[BLOCK_PREFIX_BYTES..]);
         frame(first)..(frame(last) + 1).min(self.directory.frames())

@@ -76,7 +76,7 @@ pub(crate) struct Column {
     to: u32,
 }
 
-/// A row group whose directory is read.
+/// A row group whose directory has been parsed.
 #[derive(Debug)]
 pub(crate) struct RowGroup {
     bytes: Vec<u8>,

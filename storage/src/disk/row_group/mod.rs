@@ -38,7 +38,7 @@ const COLUMN_SAMPLES: usize = 2048;
 pub(crate) fn metric_number(tenant: &str, labels: &Labels) -> u32 {
     let mut hasher = Xxh3::new();
     hasher.update(tenant.as_bytes());
-    // No tenant and no name holds this byte.
+    // This separator is unambiguous, because the byte occurs in no tenant and no metric name.
     hasher.update(&[0xff]);
     hasher.update(labels.get("__name__").unwrap_or_default().as_bytes());
     hasher.digest() as u32

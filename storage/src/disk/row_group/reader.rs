@@ -80,7 +80,7 @@ impl RowGroupReader {
         result
     }
 
-    /// Adds the native histograms of a series in a block to those of the window.
+    /// Adds a series' native histograms in a block to `out`.
     pub(crate) fn read_histograms(
         &mut self,
         source: Source<'_>,
@@ -214,7 +214,7 @@ fn append(
     window: Window<'_>,
     out: &mut SampleColumns,
 ) -> Result<(), String> {
-    // Most columns lie in the window as a whole.
+    // A fast path, because most columns lie entirely within the window.
     let (from, to) = match times {
         [first, .., last] if *first >= window.start_ms && *last <= window.end_ms => (0, times.len()),
         _ => {

@@ -14,7 +14,7 @@ use crate::disk::rows::{ReplicaKey, RowGroupKind};
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramSample;
 
-/// All columns of one kind of a block, in their order on disk.
+/// A scan over all of a block's columns of one kind, in their order on disk.
 pub(crate) struct RowGroupScan<'db> {
     source: Source<'db>,
     key: ReplicaKey,

@@ -33,7 +33,8 @@ type PlacedColumn = (u64, Box<[u8]>);
 /// Assigns addresses to timestamp columns. Equal columns share an address.
 #[derive(Default)]
 pub(super) struct TimesBuilder {
-    /// The remembered columns, by length and hash. They are kept encoded, so that a day of many thousand targets fits.
+    /// The remembered columns, by length and hash. They are kept encoded, so that a day's columns of many thousand
+    /// targets fit within `KNOWN_BYTES`.
     known: HashMap<(usize, u64), PlacedColumn>,
     known_bytes: usize,
     /// The last address that was returned, and its timestamps. Adjacent series usually share them.
@@ -46,7 +47,8 @@ pub(super) struct TimesBuilder {
 }
 
 impl TimesBuilder {
-    /// Returns the address of a column, which must not be empty, and the row that this column has filled, if any.
+    /// Returns the address of a column, which must not be empty. If adding the column has filled the current row, also
+    /// returns that finished row.
     pub(super) fn address_of(&mut self, timestamps: &[i64]) -> (u64, Option<FinishedRow>) {
         if self.last.1 == timestamps {
             return (self.last.0, None);
@@ -118,7 +120,7 @@ pub(super) fn row_of(address: u64) -> u64 {
     address / ROW_COLUMNS
 }
 
-/// A row whose directory is read.
+/// A row of timestamps whose directory has been parsed.
 #[derive(Debug)]
 pub(crate) struct TimesRow {
     bytes: Vec<u8>,

@@ -19,8 +19,9 @@ use crate::error::StorageError;
 /// Rows of timestamps are buffered in memory up to this size, so that they can be appended to the file of the row
 /// groups. If they exceed it, they get a file of their own.
 const WAITING_BYTES: usize = 4 << 20;
-/// If a series has too many samples for one column, its columns end at multiples of one of these times. So series that
-/// began at different times still share their columns of timestamps.
+/// The window lengths by which long series are split. If a series has too many samples for one column, its columns end
+/// at multiples of one of these lengths. So series that began at different times still share their columns of
+/// timestamps.
 const WINDOWS_MS: [i64; 14] = [
     BUCKET_MS,
     BUCKET_MS / 2,
@@ -45,7 +46,7 @@ pub(crate) struct WrittenBlock {
 }
 
 impl WrittenBlock {
-    /// Ingests the rows; durable on return.
+    /// Ingests the rows, which are durable when this returns.
     pub(crate) fn ingest(&mut self) -> Result<(), StorageError> {
         SstFile::ingest_all(&mut self.files)
     }
@@ -242,7 +243,8 @@ impl BlockWriter {
         Ok(())
     }
 
-    /// Closes what is open. `None` when no series was added.
+    /// Writes the open row groups and the remaining timestamps, and returns the block. Returns `None` if no series was
+    /// added.
     pub(crate) fn finish(mut self) -> Result<Option<WrittenBlock>, StorageError> {
         self.close_values()?;
         self.close_histograms()?;

@@ -20,7 +20,8 @@ pub(super) fn passes_closed_days(part: &PartView<'_>) -> bool {
 
 impl State {
     pub(super) fn open_archive(&mut self, before_ms: i64) {
-        // A meta row that lists archived days must have a removal time, so ignore the entry without one.
+        // Ignore the entry if the shard has no removal time yet, because a meta row that lists archived days must have
+        // one.
         if self.clock.removal_ms.is_some() {
             let index = self.next_index();
             let now_ms = self.clock.expiry_ms();
@@ -28,8 +29,8 @@ impl State {
         }
     }
 
-    /// Marks as vacant the series whose newest sample is in one of these items, which are about to be discarded. Later
-    /// writes then look that sample up instead of trusting the head.
+    /// Adds to `vacant` the series whose newest sample is in one of these items, which are about to be discarded. Later
+    /// writes then look that sample up instead of trusting the value in the head.
     pub(super) fn forget_newest_in(&mut self, items: &[ItemRef]) {
         let is_gone = |time_ms: i64| {
             let day = self.archived.days.get(&day_of(time_ms));
@@ -37,7 +38,7 @@ impl State {
         };
         for id in self.table.ids() {
             if self.table.head(id).is_some_and(|head| is_gone(head.newest_ms)) {
-                // Ids fit in 32 bits, see `SERIES_MAX`.
+                // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
                 self.vacant.insert(id as u32);
             }
         }
@@ -81,7 +82,8 @@ impl Shard {
     pub(super) fn apply_listings(&self, state: &mut State, listings: &[Listing]) -> Result<(), StorageError> {
         let index = state.next_index();
         let durable_index = state.durable_position().map_or(0, |position| position.index);
-        // Neighbouring days are deleted together, and the flag says whether memory may have samples of them.
+        // The windows to delete. Consecutive days are merged into one window, and its flag says whether memory may have
+        // samples in it.
         let mut windows: Vec<(i64, i64, bool)> = Vec::new();
         for listing in listings {
             if !state.archived.is_used() || !Arc::make_mut(&mut state.archived).list(index, listing) {

@@ -68,7 +68,8 @@ impl PartRun<'_> {
                     .note(verdict, &seen, (table, activity, changes), &mut sums);
             }
             if let Some(head) = table.head_of(tenant, series) {
-                // The delta was not too far ahead, so accept its sum too, even if that lies a little later.
+                // The delta passed the check for timestamps in the future, so skip that check for its sum, whose
+                // timestamp may be slightly later.
                 let ahead_ms = std::mem::replace(&mut self.rules.ahead_ms, i64::MAX);
                 let (verdict, seen) = self.add(head, series, row, newest)?;
                 self.rules.ahead_ms = ahead_ms;
@@ -91,8 +92,8 @@ impl PartRun<'_> {
             return Ok((i64::MIN, None));
         };
         let newest_ms = head.newest_ms;
-        // A sum in the current spans of activity is later than those of all ended series that it could continue from,
-        // so they need no lookup.
+        // If the newest sum lies in the current spans of activity, skip the lookup of ended series, because all their
+        // sums are earlier.
         let is_current = span_of(newest_ms) >= span_of(self.rules.now_ms) - 1;
         if newest_ms < self.rules.ended_ms
             && !is_current
@@ -102,7 +103,8 @@ impl PartRun<'_> {
             return Ok(ended);
         }
         let stored = match row.value {
-            // Before the watermark, one replica may still have what another has dropped.
+            // Don't continue from a sum before the watermark, because some replicas may still have it while others have
+            // dropped it.
             _ if newest_ms == i64::MIN || newest_ms < self.rules.watermark_ms => None,
             Value::Float(_) if self.newest_is_known(id) => Some(Stored::Float(head.newest_bits)),
             Value::Float(_) => self

@@ -22,8 +22,8 @@ use crate::head::series::SeriesTable;
 /// The maximum number of series whose predecessors are cached.
 const CACHED_MAX: usize = 1 << 16;
 
-/// The longest pause after which a sum of deltas continues. It is limited because each new sum searches every index
-/// block within this time.
+/// The longest gap between deltas across which their sum continues. The gap is limited because each new sum searches
+/// every index block within this time.
 pub(super) const PAUSE_MAX_MS: i64 = 32 * 24 * 3600 * 1000;
 
 /// The ended series that have the labels of a series.
@@ -37,10 +37,10 @@ pub(crate) struct PredecessorCache {
     current: Unshared,
 }
 
-/// The series whose predecessors are known to have no sample after `after_ms` in one bucket of the log's time.
+/// The series whose predecessors are known to have no sample after `after_ms`, within one bucket of the log's time.
 ///
-/// This set is needed while ended series have samples in the future. Every series is looked up then, and there may be
-/// far more series than [`CACHED_MAX`].
+/// This set is needed while ended series have samples in the future. The predecessors of every series then have to be
+/// looked up, and there may be far more series than [`CACHED_MAX`].
 #[derive(Debug, Default)]
 struct Unshared {
     bucket: i64,
@@ -50,7 +50,7 @@ struct Unshared {
 
 impl Unshared {
     fn has(&self, id: u64, timestamp_ms: i64) -> bool {
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         timestamp_ms > self.after_ms
             && timestamp_ms.div_euclid(BUCKET_MS) == self.bucket
             && self.ids.contains(id as u32)

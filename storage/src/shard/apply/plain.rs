@@ -8,8 +8,8 @@ use crate::head::series::SeriesTable;
 use crate::index::activity::in_two_spans;
 use crate::shard::changes::Changes;
 
-/// The end of a chunk is prefetched this many samples ahead. The head, which says where that end is, is prefetched
-/// twice as far ahead.
+/// How many samples ahead the end of a chunk is prefetched. The series' head holds the address of that end, so the head
+/// is prefetched twice as far ahead.
 const LOOK_AHEAD: usize = 12;
 
 /// Stores the samples from index `from` on, up to the first that needs the slow path. Returns how many it stored.
@@ -22,7 +22,7 @@ pub(super) fn append_plain(
     columns: &Columns,
     from: usize,
 ) -> usize {
-    // A reference that is an ordinal and not an id finds no head.
+    // References can be used as ids: an ordinal matches no head, and so takes the slow path.
     let ids = &columns.refs[..];
     let timestamps = &columns.timestamps[..ids.len()];
     let values = &columns.values[..ids.len()];

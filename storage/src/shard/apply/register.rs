@@ -114,7 +114,7 @@ fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Res
     let first_new = table.next_id();
     let mut activated = RoaringBitmap::new();
     let admit = |ordinal: usize, id: u64| {
-        // Ids fit in 32 bits, see `SERIES_MAX`.
+        // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
         let short = id as u32;
         if !activity.is_current(times[ordinal])
             || activity.active().contains(short)
@@ -130,7 +130,8 @@ fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Res
         is_admitted
     };
     let ids = table.find_or_register(part.tenant, &part.series, admit)?;
-    // The last series that was admitted may not have fitted into the index.
+    // If the last admitted series didn't fit into the index, its id was never assigned and must not be marked as
+    // active.
     activated.remove(table.next_id() as u32);
     activity.mark_all(&activated, state.clock.now_ms);
     for (id, ms) in ids.iter().zip(times) {

@@ -299,7 +299,7 @@ impl Archivable for Archiver {
                 state.archived.clone(),
             )
         };
-        // The blocks of listed days are dropped by the next flush.
+        // Leave out the blocks of days that are already listed as archived, because the next flush drops them.
         let mut blocks = flushed.blocks().to_vec();
         tombstones.drop_hidden(&mut blocks);
         // Backfill is already old when it arrives, so it doesn't count as overdue until a backup has had a chance to

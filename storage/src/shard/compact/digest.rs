@@ -14,8 +14,8 @@ use crate::head::histogram_head::encoded;
 
 /// Returns a hash of everything that may have changed the day since the entry that began the archiving.
 ///
-/// `retired` has the day's retired series. The replica no longer knows their tenants, so the digest includes their
-/// expired samples too. Their ids are therefore part of the hash if a watermark has reached the day.
+/// `retired` has the day's retired series. The replica no longer knows their tenants, and so can't leave their expired
+/// samples out of the digest. Their ids are therefore part of the hash if any watermark has reached the day.
 fn basis(inputs: &Inputs<'_>, day: i64, retired: &RoaringBitmap) -> u64 {
     let meta = inputs.meta;
     let window_ms = window_of(day);

@@ -23,17 +23,17 @@ use crate::disk::tombstones::Tombstones;
 use crate::error::StorageError;
 use crate::shard::Shard;
 
-/// How soon expired samples of tenants have to leave the disk.
+/// How soon the expired samples of tenants have to be removed from the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// Once the tenant's watermark has passed their whole day. The watermark moves all the time, and this way it causes
-    /// only one rewrite of each day.
+    /// Once the tenant's watermark has passed the samples' whole day. The watermark moves all the time, so waiting
+    /// ensures that each day is rewritten only once.
     Background,
     /// At once, for all samples that have expired.
     Now,
 }
 
-/// What waits to be rewritten.
+/// The days that are waiting to be rewritten.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rewrites {
     /// The days, counted from the Unix epoch and ascending, that may hold deleted or expired samples.
@@ -47,8 +47,9 @@ pub struct Rewrites {
 struct Expiry {
     /// See [`Watermarks::passed`].
     tenants: u64,
-    /// The record is valid up to the flush with this number. It is `u64::MAX` unless there were retired series when the
-    /// block was read. Their samples count as hidden only after the next flush, so the block is read again then.
+    /// The number of the last flush for which this record is valid, usually `u64::MAX`. It is lower if there were
+    /// retired series when the block was read. Their samples count as hidden only after the next flush, so the block
+    /// has to be read again then.
     until_flush: u64,
 }
 
@@ -56,8 +57,8 @@ struct Expiry {
 #[derive(Debug, Default)]
 pub(crate) struct Expiries(HashMap<u64, Expiry>);
 
-/// The durable watermarks of tenants that are later than the common one, latest first. Each is paired with a combined
-/// hash of the names of its tenant and of all tenants before it in the list.
+/// The durable watermarks of tenants that are later than the common watermark, latest first. Each is paired with a
+/// cumulative hash, which covers its tenant's name and the names of all tenants before it in the list.
 pub(super) struct Watermarks(Vec<(i64, u64)>);
 
 impl Watermarks {
@@ -133,7 +134,7 @@ impl Shard {
         let state = self.state.read();
         let watermark_at = |now_ms: i64| now_ms.saturating_sub_unsigned(retention_ms);
         let watermark_ms = watermark_at(removal_ms.max(state.clock.expiry_ms()));
-        // The retention was shortened a moment ago, and samples before the watermark may be in memory too.
+        // During the grace period of a shortened retention, samples before the watermark may still be in memory too.
         let in_grace = watermark_at(state.clock.now_ms) > state.retentions.watermark_ms(tenant, &state.clock);
         let is_flushed = state.flushed.blocks().iter().any(|g| g.min_ms < watermark_ms);
         let is_archived = state
@@ -203,7 +204,8 @@ impl Shard {
         if let Some(level) = inputs.iter().map(|g| g.level).max() {
             return self.write_compacted(begun, Plan { inputs, level }, pace);
         }
-        // Drop tombstones by writing a new meta row, so that a restart does not find them again.
+        // No block needs a rewrite. If tombstones can be dropped, still write a new meta row, so that a restart doesn't
+        // load them again.
         let mut left = Tombstones::clone(&self.state.read().tombstones);
         let before = left.len();
         left.prune(&meta.blocks);

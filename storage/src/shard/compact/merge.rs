@@ -42,9 +42,9 @@ impl<'a> Inputs<'a> {
             .fold(self.meta.clock.watermark_ms, i64::max)
     }
 
-    /// What is deleted of a series.
+    /// Returns the mask of a series' deleted samples.
     pub(super) fn mask(&self, series: u64) -> Mask {
-        // All inputs lie in one bucket.
+        // All inputs lie in the same bucket, so the first one determines the window.
         let Some(bucket) = self.blocks.first().map(bucket_of) else {
             return Mask::default();
         };
@@ -75,7 +75,7 @@ impl<'a> Inputs<'a> {
     }
 }
 
-/// What is deleted of a series. Local blocks and archived days have tombstones of their own.
+/// The masks of a series' deleted samples. Local blocks and archived days have separate tombstones.
 struct Masks {
     local: Mask,
     archived: Mask,
@@ -90,8 +90,8 @@ impl Masks {
     }
 }
 
-/// Writes the samples of all inputs into one block. `pace` receives how many bytes were read. Returns `None` if `pace`
-/// breaks, and `Some(None)` if no sample is left.
+/// Writes the samples of all inputs into one block. `pace` is called with the number of bytes that were read. Returns
+/// `None` if `pace` returns `Break`, and `Some(None)` if no sample is left.
 pub(super) fn merge(
     inputs: &Inputs<'_>,
     mut writer: BlockWriter,
@@ -187,7 +187,7 @@ fn next_series(
     Ok(first)
 }
 
-/// The next series of a scan, after the columns of retired ones.
+/// Skips the columns of retired series, and returns the next series of a scan.
 fn skip_retired(inputs: &Inputs<'_>, scan: &mut RowGroupScan<'_>) -> Result<Option<SeriesKey>, StorageError> {
     while let Some(column) = scan.peek() {
         if let Some(key) = inputs.flushed.series_key(column.series) {

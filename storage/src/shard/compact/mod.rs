@@ -1,16 +1,17 @@
 //! Compacts blocks in the background.
 //!
-//! A compaction reads live blocks and ingests one of its own, to which nothing refers yet. Writes, reads and flushes
-//! continue meanwhile. [`Shard::begin_swap`] then proposes a meta row with the new block in place of its inputs, which
-//! takes effect like that of a flush: with the log's next synced batch. A crash before that leaves the inputs, and
-//! reopening deletes the new rows. A crash after it leaves the new block, and reopening deletes the inputs. Readers
+//! A compaction reads live blocks and ingests a new block, to which nothing refers yet. Writes, reads and flushes
+//! continue meanwhile. [`Shard::begin_swap`] then proposes a meta row with the new block in place of its inputs. Like
+//! the meta row of a flush, it takes effect with the log's next synced batch. A crash before that leaves the inputs,
+//! and reopening deletes the new rows. A crash after it leaves the new block, and reopening deletes the inputs. Readers
 //! that began earlier keep the inputs.
 //!
-//! The compacted block gets its number at the moment when the tombstones are read. What they hide is left out, and the
-//! number is above their bounds. A later deletion has a higher bound, and so hides samples in the result too.
+//! The compacted block gets its number at the moment when the tombstones are read. The samples that these tombstones
+//! hide are left out, and the block's number is above their bounds. A later deletion has a higher bound, and so hides
+//! samples in the new block too.
 //!
 //! The block takes effect only once those tombstones are durable. Otherwise a restart would replay the entries before
-//! the deletion against a block that already lacks the deleted samples, and their outcomes would differ.
+//! the deletion against a block that already lacks the deleted samples, and the outcomes of these entries would differ.
 
 mod archive;
 mod backups;
@@ -46,7 +47,8 @@ pub use hidden::{Rewrites, Urgency};
 pub(crate) use plan::Backups;
 pub use plan::Compaction;
 
-/// A block that is ingested and takes effect by [`Shard::begin_swap`]. Dropping it deletes it.
+/// A compacted block that has been ingested, and takes effect through [`Shard::begin_swap`]. Dropping this value before
+/// the swap deletes the block's rows.
 #[derive(Debug)]
 pub struct CompactedBlock {
     shard: Arc<Shard>,
@@ -92,7 +94,7 @@ impl CompactedBlock {
 impl Drop for CompactedBlock {
     fn drop(&mut self) {
         if !self.listed {
-            // Otherwise the rows would stay until the shard is next opened.
+            // Delete the unlisted rows now, or they would stay until the shard is next opened.
             let range = chunk_range(self.shard.key, self.number);
             let _ = delete_range(&self.shard.db, self.shard.key.shard, &range);
         }
@@ -107,7 +109,7 @@ struct Begun {
     flushed: Arc<Flushed>,
     /// The durable meta row, but with all current tombstones.
     meta: ShardMeta,
-    /// The series that were retired and that `flushed` still has. Their tenants are no longer known.
+    /// The retired series that are still in `flushed`. Their tenants are no longer known.
     retired: RoaringBitmap,
     /// For each tenant with a shorter retention than the others, its series and its watermark.
     shorter: Vec<(RoaringBitmap, i64)>,
@@ -149,8 +151,9 @@ impl Shard {
 
     /// Compacts the blocks of one bucket, and returns when that is done. Nothing visible changes yet.
     ///
-    /// `pace` receives how many bytes were read since its last call, and may wait or break. Returns `None` if `pace`
-    /// breaks, or if there is nothing to compact.
+    /// `pace` is called with the number of bytes that were read since its last call. It may wait to throttle the
+    /// compaction, or return `Break` to stop it. Returns `None` if the compaction was stopped, or if there is nothing
+    /// to compact.
     pub fn compact(
         self: &Arc<Self>,
         compaction: Compaction,

@@ -10,7 +10,7 @@ use crate::disk::row_group::BUCKET_MS;
 
 /// The number of flushes of a bucket that are compacted into one block: two hours of flushes every 15 minutes.
 const FLUSHES: usize = 8;
-/// The number of compacted blocks of a bucket that are compacted again, while the bucket is not over.
+/// The number of already compacted blocks that are compacted again into one, while their bucket is not over.
 const MERGED: usize = 12;
 /// A bucket counts as *over* only this long after its end, because out-of-order samples come late.
 const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
@@ -18,8 +18,8 @@ const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
 const LATE: usize = 4;
 /// Small blocks are compacted with a large one once the large block is at most this many times their total size.
 const WORTHWHILE: u64 = 4;
-/// The maximum number of blocks in a growing bucket that are left alone because backups have them: one for each hour,
-/// and a few more.
+/// The maximum number of blocks in a growing bucket that are left uncompacted because they are in backups. It allows
+/// one block for each hour, and a few more.
 const BACKED_UP: usize = 30;
 
 /// What the plan needs to know of the backups of a replica.
@@ -42,7 +42,7 @@ impl Backups {
 pub enum Compaction {
     /// The blocks whose compaction pays off in the long run.
     Due,
-    /// Every bucket into one block, and then every day that has hidden samples.
+    /// Compacts every bucket into one block, and then rewrites every day that has hidden samples.
     All,
     /// The blocks of one day that hold deleted or expired samples. The day is one that
     /// [`Shard::rewrites`](crate::Shard::rewrites) names.
@@ -91,7 +91,8 @@ pub(super) fn plan(blocks: &[Block], now_ms: i64, compaction: Compaction, backup
             Compaction::All => whole(blocks),
             Compaction::Due if closed => whole(blocks).filter(|plan| pays(&plan.inputs)),
             Compaction::Due => part(blocks, backups),
-            // Which blocks hold hidden samples is known only when they are read.
+            // This case is planned elsewhere, because the blocks have to be read to find out which of them hold hidden
+            // samples.
             Compaction::Hidden(_) => None,
         }
     })
@@ -147,8 +148,8 @@ mod tests {
         super::plan(blocks, now_ms, compaction, Backups::default())
     }
 
-    /// Makes backups during one day, each after four flushes. Returns the bytes uploaded for each byte flushed, and the
-    /// most blocks that there were.
+    /// Simulates a day with `count` backups, each after four flushes. Returns the ratio of uploaded bytes to flushed
+    /// bytes, and the highest number of blocks at any time.
     fn day_of_backups(count: u64) -> (f64, usize) {
         let mut all = Vec::new();
         let mut numbers = 0..;

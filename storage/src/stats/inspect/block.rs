@@ -164,7 +164,9 @@ impl Pass<'_> {
             self.found.max_ms = self.found.max_ms.max(*last_ms);
             let Some(metric) = self.known.metrics.get(column.series) else {
                 let meta = self.known.meta;
-                // From format level 6 on, a deletion retires series too, and the watermark may have gone back since.
+                // A column of an unknown series is a problem only if the series can't have been retired. From format
+                // level 6 on, any series may have been: a deletion retires series too, and the watermark may have gone
+                // back since.
                 let may_be_retired = meta.clock.limits().active_series
                     || *last_ms < meta.retentions.latest_watermark_ms(&meta.clock);
                 if column.series >= meta.next_id || !may_be_retired {

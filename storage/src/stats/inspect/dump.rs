@@ -12,7 +12,7 @@ use crate::disk::rows::{Db, SeriesKey};
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramWindow;
 
-/// Bytes of rows kept while all series are read.
+/// The maximum size of the rows that are cached while all series are read.
 const READER_BYTES_MAX: usize = 32 << 20;
 
 /// A series and its flushed samples.

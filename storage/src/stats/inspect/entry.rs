@@ -21,7 +21,7 @@ pub struct EntrySummary {
 pub fn describe_entry(bytes: &[u8]) -> Result<EntrySummary, EntryError> {
     let entry = entry::decode(bytes)?;
     let mut summary = EntrySummary {
-        // The frame was checked.
+        // `decode` has checked the header, so the byte with the kind exists.
         kind: bytes.get(3).copied().unwrap_or_default(),
         now_ms: entry.now_ms,
         parts: 0,

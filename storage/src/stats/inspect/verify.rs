@@ -70,7 +70,7 @@ pub fn verify(db: &Db, replica: &StoredReplica) -> Result<ReplicaReport, Storage
     for checked in &meta.blocks {
         block::check(&known, checked, &mut Problems(&mut report))?;
     }
-    // With damaged rows the samples can't be put together.
+    // Check the samples only if the rows are intact, because they can't be assembled from damaged rows.
     if report.problems.is_empty() {
         check_samples(db, replica, &states, (&active, &live), &mut report)?;
     }
