@@ -37,7 +37,8 @@ fn output_for(command: &mut Command, input: &str) -> Result<Vec<u8>> {
         .spawn()
         .with_context(|| format!("can't run {command:?}"))?;
     if let Some(mut stdin) = child.stdin.take() {
-        // A program that reads nothing has closed its input. Its exit status shows whether that is a failure.
+        // Ignore a write error, which means that the program has closed its input. Its exit status shows whether it has
+        // failed.
         let _closed = stdin.write_all(input.as_bytes());
     }
     let output = child.wait_with_output()?;

@@ -58,7 +58,7 @@ impl DevCluster {
     ) -> Result<DevCluster> {
         program.args(["dev", "--json", &format!("--nodes={nodes}"), "--dir"]);
         program.arg(directory);
-        // A cluster that starts again remembers its ports, and those are still reserved.
+        // Reserve ports only for a new cluster. A restarted cluster reuses its ports, which are still reserved.
         if !directory.join("ports.json").exists() {
             let count = u16::try_from(nodes)?;
             let first = ports::consecutive(2 * count)?;
@@ -116,7 +116,7 @@ impl DevCluster {
         Ok(())
     }
 
-    /// The end of every log.
+    /// Returns the last lines of every log.
     pub fn logs(&self) -> String {
         let of_node =
             |node: &DevNode| format!("--- node {}\n{}\n", node.id, process::tail(&node.dir.join("log")));
@@ -130,7 +130,8 @@ impl Drop for DevCluster {
         if std::thread::panicking() {
             eprintln!("{}", self.logs());
         }
-        // The kernel kills the nodes with their supervisor. Until they are gone, they still write to the directory.
+        // The kernel kills the nodes when their supervisor dies. Wait until they are gone, because they may still write
+        // to the directory.
         if self.supervisor.kill().is_ok() {
             let _gone = process::await_deaths(&Vec::from_iter(self.nodes.iter().map(|node| node.pid)));
         }

@@ -35,7 +35,7 @@ impl ProcStat {
         let (_, after_name) = text.rsplit_once(") ")?;
         let fields: Vec<&str> = after_name.split(' ').collect();
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-        // The kernel reports the session -1 for a process that it is removing.
+        // The kernel reports the session -1 for a process that it is removing. That doesn't parse as `u64`, so use 0.
         let session = field(6).unwrap_or(0);
         Some(ProcStat {
             state: after_name.chars().next()?,

@@ -11,14 +11,15 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{ProcStat, wait};
 
-/// Bytes of a log shown when something fails.
+/// The number of bytes at the end of a log that are shown when something fails.
 const LOG_TAIL_BYTES: usize = 8_192;
 /// The polling interval while a process starts. It is short compared with a restart, which benchmarks time.
 const START_POLL: Duration = Duration::from_millis(10);
 /// How long a process that starts may take to respond to one request.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A child process that is killed when this is dropped. It is for callers that use its pipes; others use a [`Process`].
+/// A child process that is killed when this value is dropped. Use it if you need the child's pipes, and a [`Process`]
+/// otherwise.
 #[derive(Debug)]
 pub struct KillOnDrop(pub Child);
 
@@ -63,7 +64,7 @@ impl Process {
         Ok(self.child.0.try_wait()?)
     }
 
-    /// Fails with the end of the log if the process has ended.
+    /// Fails if the process has exited. The error includes the last lines of its log.
     pub fn check_running(&mut self) -> Result<()> {
         match self.try_wait()? {
             None => Ok(()),
@@ -181,7 +182,7 @@ pub fn probe(address: &str, path: &str) -> Result<()> {
     Ok(())
 }
 
-/// The end of a log file, or why there is none.
+/// Returns the last lines of a log file, or a message that says why it can't be read.
 pub fn tail(log: &Path) -> String {
     match std::fs::read(log) {
         Ok(bytes) => {
@@ -291,7 +292,7 @@ pub(crate) fn listening_on(address: &str) -> Result<u32> {
 pub fn programs_directory() -> Result<PathBuf> {
     let own = std::env::current_exe()?;
     let is_test = own.parent().is_some_and(|directory| directory.ends_with("out"));
-    // Cargo puts a test into `build/PACKAGE/HASH/out` below the programs.
+    // Cargo puts a test binary into `build/PACKAGE/HASH/out`, below the directory with the programs.
     let levels = if is_test { 5 } else { 1 };
     let directory = own.ancestors().nth(levels);
     let directory = directory.with_context(|| format!("{} is not in a build of Cargo", own.display()))?;

@@ -46,7 +46,7 @@ pub static TARGETS: [Target; 5] = [
         run: parse_template,
         max_bytes: 16 << 20,
     },
-    // Most of this is for the caches of regular expressions.
+    // Most of this target's memory limit is for the caches of regular expressions.
     Target {
         name: "template-runner",
         run: run_template,
@@ -112,7 +112,7 @@ fn run_template(input: &[u8]) -> bool {
     let alerts = Value::list(ListKind::Alerts, alerts.into());
     let data = Value::structure(&["Alerts", "CommonLabels"], [alerts, labels.clone()]);
     let variables = [(VARIABLES[0], labels), (VARIABLES[1], Value::Float(1_234.5))];
-    // Narrow bounds are reached sooner, and make it easier to notice a value that escapes them.
+    // Use tight bounds, so that inputs reach them sooner, and a value that exceeds them is easier to notice.
     let bounds = Bounds {
         steps: 20_000,
         output_bytes: 64 << 10,
@@ -160,7 +160,8 @@ fn evaluate_rules(input: &[u8]) -> bool {
     };
     for group in groups.iter().flatten() {
         let written = write_rule_group(group, 0);
-        // Aliases may make a group larger than a file may be.
+        // Expanding YAML aliases can make a group larger than the size limit of a file. Such a group can't be read
+        // back, so skip the round trip.
         if written.len() < 1 << 20 {
             assert_eq!(
                 read_rule_group(&written, reading).as_ref(),

@@ -11,7 +11,7 @@ thread_local! {
     static ALLOCATIONS: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Runs `work`, and returns its result and the most bytes that it held at once.
+/// Runs `work`, and returns its result and its peak memory in bytes.
 pub fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
     USED.set((0, 0));
     (work(), USED.get().1.unsigned_abs())
@@ -32,7 +32,7 @@ struct Measuring;
 #[global_allocator]
 static MEASURING: Measuring = Measuring;
 
-// SAFETY: every call goes to the system's allocator as it came, and counting allocates nothing.
+// SAFETY: every call is passed unchanged to the system's allocator, and counting allocates nothing.
 unsafe impl GlobalAlloc for Measuring {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.set(ALLOCATIONS.get() + 1);

@@ -25,8 +25,8 @@ pub struct MemoryArchive {
     pub is_away: AtomicBool,
     /// The number of calls that have read anything, including from the cache.
     pub reads: AtomicU64,
-    /// The number of frames that were read without a prefetch. Each would be a request that runs in parallel with no
-    /// other.
+    /// The number of frames that were read without a prefetch. With a real store, each of them would cost a sequential
+    /// round trip.
     pub unannounced_frames: AtomicU64,
     /// The bytes of the frames that weren't cached.
     pub fetched_bytes: AtomicU64,
@@ -59,7 +59,7 @@ impl ItemWriter for Frames {
 }
 
 impl MemoryArchive {
-    /// An archive whose frames are closed at this size.
+    /// Creates an archive that begins a new frame whenever the current one has reached `frame_bytes`.
     pub fn new(frame_bytes: usize) -> Arc<MemoryArchive> {
         Arc::new(MemoryArchive {
             frame_bytes,
@@ -111,7 +111,7 @@ impl MemoryArchive {
         (!bytes.is_empty()).then_some(item)
     }
 
-    /// Loses an item.
+    /// Removes an item, as if the object store had lost it.
     pub fn lose(&self, item: &ItemRef) {
         self.items.lock().remove(item);
     }

@@ -57,7 +57,7 @@ pub struct Fake {
     /// Responses of the ruler, in place of empty ones.
     pub watch_answers: Mutex<Vec<RulerResponse>>,
     pub pending: Mutex<Vec<String>>,
-    /// What all requests fail with, if it is set.
+    /// If this is set, all requests fail with this error.
     pub failure: Mutex<Option<ApiError>>,
     /// This sender is dropped when the endless stream is dropped.
     pub streaming: Mutex<Option<oneshot::Sender<()>>>,
@@ -77,7 +77,7 @@ fn report() -> ReadReport {
     }
 }
 
-/// A value, then a stale marker.
+/// Returns a series with one value, followed by a stale marker.
 fn series(job: &str) -> RawSeries {
     let mut samples = SampleColumns::new();
     samples.push(NOW_MS - 1_000, 1.5);

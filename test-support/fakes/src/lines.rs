@@ -12,7 +12,7 @@ use quorate_records_api::{
     Arrived, LineApi, LinePage, LineSearch, LineSelection, Listed, PendingErasure, Reply, Scanned,
 };
 
-/// What each page and each metric query has read.
+/// The statistics that each page and each metric query reports as scanned.
 pub const SCANNED: Scanned = Scanned { lines: 7, bytes: 70 };
 
 #[derive(Default)]
@@ -23,7 +23,7 @@ pub struct FakeLines {
     pub page_lines: Option<usize>,
     /// The results of the next metric queries. Further ones are empty.
     pub values: Mutex<VecDeque<Value>>,
-    /// What the next calls fail with.
+    /// The errors with which the next calls fail, in order.
     pub failures: Mutex<VecDeque<ApiError>>,
     pub is_incomplete: bool,
     pub erasures: Vec<PendingErasure>,

@@ -10,7 +10,7 @@ use quorate_records_api::{LineApi, Reply};
 pub struct StoredLines {
     /// The protocol, the tenant and the lines of each request that has succeeded.
     pub requests: Mutex<Vec<(&'static str, String, DecodedLines)>>,
-    /// What all requests fail with, if it is set.
+    /// If this is set, all requests fail with this error.
     pub failure: Mutex<Option<ApiError>>,
 }
 

@@ -18,7 +18,7 @@ pub const ID: TraceId = TraceId(0xab);
 pub const LARGE: TraceId = TraceId(0xfff);
 /// A trace without a service, and with a link to a second parent.
 pub const BARE: TraceId = TraceId(0xba);
-/// A call whose client and server share their id, and a child of that id.
+/// A trace with a call whose client and server spans share an id, and with a child of that id.
 const SHARED: TraceId = TraceId(0x5);
 /// A trace that fills a response.
 const HUGE: TraceId = TraceId(0xffff);
@@ -39,9 +39,9 @@ pub enum Asked {
 /// Records the spans that it is given, and reads from fixed traces.
 #[derive(Default)]
 pub struct FakeTraces {
-    /// The protocol, the tenant and the spans of each request, also of those that fail.
+    /// The protocol, the tenant and the spans of each request, including the requests that fail.
     pub requests: Mutex<Vec<(&'static str, String, DecodedSpans)>>,
-    /// The error of all requests from this position in `requests` on.
+    /// If this is set, all requests from the given index in `requests` on fail with the given error.
     pub failure: Mutex<Option<(usize, ApiError)>>,
     /// The read level of the last search.
     pub search_level: Mutex<Option<ReadLevel>>,
@@ -119,7 +119,7 @@ impl FakeTraces {
 }
 
 impl TraceApi for FakeTraces {
-    /// The tenant `small` may have one attribute in a list.
+    /// Limits the tenant `small` to one attribute per list of attributes.
     fn limits(&self, tenant: &str) -> SpanLimits {
         match tenant {
             "small" => SpanLimits {

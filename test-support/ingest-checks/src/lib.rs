@@ -1,5 +1,5 @@
-//! Checks the invariants that must hold for any request body: no panic, bounded memory, and the same samples when the
-//! body is read in two ways.
+//! Checks the invariants that must hold for any request body: decoding doesn't panic, its memory is bounded, and two
+//! different ways of reading the body give the same samples.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -29,8 +29,8 @@ const LIMITS: DecodeLimits = DecodeLimits {
 /// The memory that a decoder may take for content within [`LIMITS`]. In addition, it may take [`MAX_GROWTH`] bytes for
 /// each byte of its body.
 const BASE_BYTES: usize = 256 << 10;
-/// The memory that a decoder may take for each byte of its body. A bucket of one byte becomes several numbers of eight
-/// bytes, in lists that double their capacity.
+/// The memory that a decoder may take for each byte of its body. It is this high because a histogram bucket that is
+/// encoded in one byte becomes several numbers of eight bytes, in vectors that double their capacity.
 const MAX_GROWTH: usize = 64;
 const NOW_MS: i64 = 1_700_000_000_000;
 
@@ -287,7 +287,7 @@ fn syslog_frames(body: &[u8]) -> usize {
     assert_eq!(messages, split(1 + body.len() % 7));
     for (message, _) in &messages {
         assert!(message.len() <= MAX_FRAME_BYTES);
-        // A longer message may exceed the memory of this check.
+        // Require a line only for short messages, because a longer message may exceed the memory limit of this check.
         let needs_a_line = message.len() < 256 && message.iter().any(u8::is_ascii_graphic);
         assert!(lines(LineFormat::Syslog, message, &[]) == 1 || !needs_a_line);
     }

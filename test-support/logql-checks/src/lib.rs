@@ -33,7 +33,7 @@ fn code_of<T: PartialEq + Clone>(known: &mut Vec<T>, item: &T) -> u32 {
     }) as u32
 }
 
-/// The lines with only the columns that are needed.
+/// Builds a batch from lines, with only the columns that `needs` asks for.
 pub fn batch<'a>(lines: impl IntoIterator<Item = &'a Line>, needs: &Needs) -> LineBatch {
     let mut batch = LineBatch::default();
     for line in lines {
@@ -57,7 +57,7 @@ pub fn batch<'a>(lines: impl IntoIterator<Item = &'a Line>, needs: &Needs) -> Li
     batch
 }
 
-/// What a query returns of these lines.
+/// Returns the entries that a query yields for these lines.
 pub fn entries(query: &LineQuery, lines: &[Line]) -> Vec<Entry> {
     let filter = query.filter();
     let mut entries = Vec::new();
@@ -69,7 +69,7 @@ pub fn entries(query: &LineQuery, lines: &[Line]) -> Vec<Entry> {
     entries
 }
 
-/// Runs a plan over the lines of some groups, which it gets in batches of `batch_lines`.
+/// Runs a plan over the lines of several groups. The plan gets the lines in batches of `batch_lines`.
 pub fn samples(
     plan: &MetricPlan,
     groups: &[&[Line]],
@@ -109,7 +109,7 @@ pub fn check(input: &[u8]) -> bool {
         .collect();
     let formatted = query.to_string();
     match parse(&formatted) {
-        // Formatting adds parentheses and escapes.
+        // The formatted query may exceed the size limit, because formatting adds parentheses and escapes.
         Err(QueryError::TooLarge(_)) => {}
         again => assert_eq!(again.unwrap().to_string(), formatted),
     }
@@ -137,7 +137,7 @@ pub fn check(input: &[u8]) -> bool {
                 .into_iter()
                 .filter_map(|times| query.plan(times).ok())
             {
-                // Lines may make a query fail, as they do in Loki.
+                // Ignore errors, because lines may legitimately make a query fail, as they do in Loki.
                 let _ = samples(&plan, &[&lines], 7, &options);
             }
         }

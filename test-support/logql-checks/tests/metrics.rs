@@ -1,4 +1,4 @@
-//! Vector operators, errors of lines, what a range reads, and limits.
+//! Tests of metric queries: vector operators, lines that cause errors, the lines that a range reads, and limits.
 
 use std::sync::Arc;
 

@@ -8,7 +8,8 @@ use quorate_logql::{MAX_PATTERNS, PatternCounter, PatternSteps, Patterns, QueryE
 use quorate_logql_checks::{batch, entries, line};
 
 const ALL: &str = "{service_name!=\"\"}";
-/// Each line has a step of its own, which shows under which pattern it was counted.
+/// The steps are so short that each line falls into a separate step. The counts thus show under which pattern each line
+/// was counted.
 const STEPS: PatternSteps = PatternSteps {
     window: Window {
         start_ns: 0,
@@ -200,7 +201,8 @@ fn steps_and_memory_are_bounded() {
     assert!(matches!(added, Err(QueryError::TooLarge(_))));
 }
 
-/// Lines of one statement, whose parameters often contain its literals.
+/// Generates the lines that one logging statement could write. Their parameters often contain the same text as the
+/// statement's literals.
 fn statement() -> impl Strategy<Value = Vec<String>> {
     let pieces = vec![
         " ", " ", "  ", "a", "b", "ab", "1", "2.5", "é", "<", ">", "_", "<_>", "<a>", "\"", "\\\"", "\\",

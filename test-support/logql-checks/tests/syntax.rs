@@ -211,7 +211,7 @@ fn the_regular_expressions_of_a_query_share_a_limit() {
     );
 }
 
-// The node shares these between threads.
+// Checks at compile time that these types can be shared between threads, as the node requires.
 const _: () = {
     const fn is_shared<T: Send + Sync>() {}
     is_shared::<(Query, MetricPlan, Partial)>();

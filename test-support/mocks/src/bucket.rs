@@ -48,7 +48,7 @@ impl fmt::Debug for Bucket {
 impl Bucket {
     /// The value of `store.url`. A prefix may follow.
     pub const URL: &str = "gs://vault";
-    /// The content of `store.credentials_file`. With `disable_oauth`, the client asks nobody for a token.
+    /// The content of `store.credentials_file`. `disable_oauth` keeps the client from requesting a token.
     pub const CREDENTIALS: &str =
         r#"{"private_key": "", "private_key_id": "", "client_email": "", "disable_oauth": true}"#;
 

@@ -35,7 +35,7 @@ impl Response {
 
     /// Closes the connection without a response.
     pub fn hang_up() -> Response {
-        // Hyper drops the head that it has buffered if the body fails at once.
+        // If the body fails immediately, Hyper discards the buffered response head and closes the connection.
         let failure = tokio_stream::once(Err::<Bytes, _>(io::Error::other("the mock server hangs up")));
         Response(axum::response::Response::new(Body::from_stream(failure)))
     }

@@ -14,7 +14,7 @@ use rand::{Rng, SeedableRng};
 
 use crate::instant::SimInstant;
 
-/// After this many polls at one instant, the tasks count as caught in a loop.
+/// The number of polls at one instant of virtual time after which the tasks are assumed to be in an endless loop.
 const MAX_POLLS_AT_ONE_INSTANT: u64 = 10_000_000;
 
 type TaskId = u64;
@@ -48,7 +48,7 @@ struct State {
     woken: BTreeSet<TaskId>,
     runnable: VecDeque<TaskId>,
     timers: BTreeMap<TimerKey, Waker>,
-    /// Every poll and random number, if they are recorded.
+    /// The record of every poll and random number, or `None` if recording is off.
     trace: Option<Vec<String>>,
 }
 
@@ -206,7 +206,7 @@ impl Executor {
     }
 
     fn poll_task(&self, id: TaskId) {
-        // A task may be woken after it has finished.
+        // Ignore an unknown id, because a task may be woken after it has finished.
         let Some(mut task) = self.state.lock().tasks.remove(&id) else {
             return;
         };

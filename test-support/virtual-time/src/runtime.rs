@@ -81,7 +81,7 @@ impl AsyncRuntime for SimRuntime {
         SimJoinHandle::spawn(future)
     }
 
-    /// Runs `work` as a task, because another thread would make runs differ.
+    /// Runs `work` as an ordinary task, because a separate thread would make runs nondeterministic.
     fn spawn_blocking<F, T>(work: F) -> impl Future<Output = io::Result<T>> + Send
     where
         F: FnOnce() -> T + Send + 'static,
