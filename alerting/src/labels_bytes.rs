@@ -1,4 +1,4 @@
-//! Serialises labels in records as their canonical bytes.
+//! Serialises the labels in stored rows as their canonical bytes.
 
 use quorate_series::Labels;
 use serde::de::Error as _;

@@ -1,4 +1,5 @@
-//! libFuzzer for the target that `TARGET` names. `scripts/fuzz.sh` builds and runs it.
+//! Runs libFuzzer on the fuzz target that the environment variable `TARGET` names. `scripts/fuzz.sh` builds and runs
+//! this program.
 
 #![no_main]
 

@@ -13,7 +13,7 @@ pub struct TestFile {
     pub rule_files: Vec<String>,
     /// How often rules are evaluated.
     pub evaluation_interval_ms: i64,
-    /// Groups that are evaluated first, in this order.
+    /// The names of rule groups, in the order in which they are evaluated.
     pub group_eval_order: Vec<String>,
     /// Whether values may differ by rounding.
     pub fuzzy_compare: bool,

@@ -80,7 +80,8 @@ pub(super) fn run(test: &Test, file: &TestFile, groups: &[RuleGroup], features: 
         input,
     };
     let mut groups: Vec<&RuleGroup> = groups.iter().collect();
-    // Groups that `group_eval_order` doesn't name come first, as in promtool.
+    // A group that `group_eval_order` doesn't name gets position 0, as in promtool. So it ties with the first group of
+    // that list.
     groups.sort_by_key(|group| {
         let order = file.group_eval_order.iter();
         order.clone().position(|name| *name == group.name).unwrap_or(0)

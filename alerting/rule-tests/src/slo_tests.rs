@@ -8,7 +8,7 @@ use quorate_query::Features;
 
 use crate::TestFile;
 
-/// Times are in minutes.
+/// An hour. All times in this file are in minutes.
 const HOUR: usize = 60;
 const DAY: usize = 24 * HOUR;
 const BUDGET: f64 = 0.001;
@@ -24,7 +24,8 @@ slos:
     alerting: {name: ErrorBudgetBurn}
 ";
 
-/// The SRE workbook's table: the long range, the short range and the burn rate of each condition.
+/// An alert from the table in the SRE workbook: its severity, and the long range, the short range and the burn rate of
+/// each of its two conditions.
 type Alert = (&'static str, [(usize, usize, f64); 2]);
 const PAGE: Alert = ("page", [(HOUR, 5, 14.4), (6 * HOUR, 30, 6.0)]);
 const TICKET: Alert = ("ticket", [(DAY, 2 * HOUR, 3.0), (3 * DAY, 6 * HOUR, 1.0)]);
@@ -117,7 +118,8 @@ impl Traffic {
         episodes
     }
 
-    /// Checks both alerts at every tick, and the remaining budget at the end of each day.
+    /// Checks both alerts at every evaluation, which happens every `tick` minutes. If `budget_tolerance` is given, also
+    /// checks the remaining budget at the end of each day.
     fn check(&self, slos: &str, tick: usize, budget_tolerance: Option<f64>) {
         let mut cases = Vec::new();
         for alert in [PAGE, TICKET] {
@@ -180,7 +182,7 @@ fn month() -> Traffic {
     Traffic::of(30 * DAY, &phases)
 }
 
-/// Checks the reference implementation against figures computed by hand.
+/// Checks the expected alerts, which `Traffic::episodes` computes, against figures computed by hand.
 ///
 /// Take an incident with a burn rate `b` above the usual 0.2. The burn rate over a range `r` exceeds the threshold `t`
 /// after `r × (t − 0.2) / (b − 0.2)`. It falls below `t` again `r × (b − t) / (b − 0.2)` after the incident ends.
@@ -204,7 +206,7 @@ fn the_arithmetic_of_the_month() {
     assert_eq!(month().episodes(TICKET, 0), tickets);
 }
 
-/// When the rules are evaluated every 40 minutes, the budget is computed from only 4 of those minutes, and so misses
+/// When the rules are evaluated every 40 minutes, the budget is computed from only 4 of every 40 minutes, and so misses
 /// the spike.
 #[test]
 fn a_month_in_ticks_of_forty_minutes() {
@@ -232,7 +234,7 @@ fn a_spike_and_a_fast_burn_minute_by_minute() {
     }
 }
 
-/// Checks the error ratio of five minutes and the remaining budget of each region, at the twentieth minute.
+/// Checks each region's error ratio over five minutes and its remaining budget, at minute 20.
 fn check_regions(events: &str, series: &[(&str, &str)], expected: &[(&str, f64, f64)]) {
     let slos = format!("slos: [{{name: shop, {events}, target: 99}}]");
     let mut cases = vec![(
@@ -307,8 +309,8 @@ fn an_idle_instance_of_a_native_histogram_is_no_outage() {
 
 #[test]
 fn the_budget_is_weighted_by_events() {
-    // First half of 20 events fail, and later none of 10,000. Averaging the error ratios would wrongly give 20 times
-    // the budget.
+    // At the start, 10 of 20 events fail. Later, none of 10,000 events fails. Averaging the error ratios would wrongly
+    // give 20 times the budget.
     let series = [
         ("all", "900x4 900+4x5 920+2000x5 10920x3"),
         ("failed", "900x4 900+2x5 910x9"),

@@ -6,8 +6,8 @@ use quorate_series::Labels;
 
 use super::notification::Notification;
 
-/// The maximum number of alerts that a link names, so that it fits into a text message. If more alerts fire, the link
-/// selects them by their group.
+/// The maximum number of alerts that a link names, so that the link fits into a text message. If more alerts fire, the
+/// link selects them by their receiver and group labels.
 const MAX_FINGERPRINTS: usize = 10;
 
 /// Whether a notification asks for an acknowledgement. A notification that doesn't ask keeps Alertmanager's default

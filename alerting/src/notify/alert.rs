@@ -32,7 +32,7 @@ impl Alert {
         self.ends_at_ms != 0 && self.ends_at_ms <= now_ms
     }
 
-    /// Whether the alert has ended only because its sender hasn't posted it again.
+    /// Whether the alert has ended only because its sender didn't post it again before its end time.
     pub(super) fn has_timed_out(&self, now_ms: i64) -> bool {
         self.is_resolved(now_ms) && self.updated_at_ms < self.ends_at_ms
     }

@@ -98,8 +98,8 @@ pub struct Escalated {
 pub struct Episode {
     /// The acknowledgement, which says who handles the alert.
     pub acknowledgement: Option<Arc<Acknowledgement>>,
-    /// When an acknowledgement last ended, in Unix milliseconds, or 0 if none has. Notifications from before that time
-    /// are repeated.
+    /// When an acknowledgement last ended, in Unix milliseconds, or 0 if none has. A notification that was sent before
+    /// that time is sent again.
     pub reopened_at_ms: i64,
     /// The alert's wait in each group whose route has escalations.
     pub waits: Vec<(GroupId, Wait)>,
@@ -144,8 +144,8 @@ impl Episode {
     }
 
     /// Returns the time since which the alert has needed attention from the group's receiver. Returns `None` if the
-    /// alert is acknowledged, or if it was escalated to the group only before it last resolved. Such an alert causes
-    /// neither a repeated notification nor an escalation.
+    /// alert is acknowledged, or if it has resolved since it was last escalated to the group. In these cases the alert
+    /// causes neither a repeated notification nor an escalation.
     pub(super) fn needs_attention_since_ms(&self, id: &GroupId) -> Option<i64> {
         let escalated_at_ms = self.escalated_to(id).map_or(Some(0), |step| step.at_ms)?;
         self.acknowledgement

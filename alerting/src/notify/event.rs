@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The maximum length, in characters, of a text in an event and of the error of a pending notification (an `Intent`).
+/// The maximum length, in characters, of each text in an event. The limit also applies to the error of a pending
+/// notification (an `Intent`).
 pub(super) const MAX_TEXT: usize = 1_000;
 
 /// An entry of the alert history.
@@ -21,7 +22,8 @@ pub struct Event {
 }
 
 impl Event {
-    /// Returns the approximate memory of the event, counting both the value and its row.
+    /// Returns the approximate memory of the event. Its texts count twice, because the event is held both decoded and
+    /// as a stored row.
     pub(super) fn bytes(&self) -> usize {
         /// The memory of the structures that hold an event's texts.
         const OVERHEAD_BYTES: usize = 384;

@@ -138,7 +138,8 @@ impl ServiceResponse {
         serde_json::from_str(&self.body).unwrap_or_default()
     }
 
-    /// Returns the response if its status is 2xx, and otherwise a failure. The statuses 5xx, 408 and 429 are retried.
+    /// Returns the response if its status is 2xx, and otherwise a failure. The failure is temporary for the statuses
+    /// 408, 429, and 500 or above, and permanent for all others.
     pub(super) fn accepted(self, now_ms: i64) -> Result<ServiceResponse, Verdict> {
         match self.status {
             200..300 => Ok(self),

@@ -48,7 +48,8 @@ pub struct Group {
     /// The labels by which its alerts are grouped.
     #[serde(with = "crate::labels_bytes")]
     pub labels: Labels,
-    /// When the group is flushed next, in Unix milliseconds.
+    /// When the group is flushed next, in Unix milliseconds. As in Alertmanager, to flush a group means to decide which
+    /// of its notifications are due.
     pub next_flush_ms: i64,
     /// Whether the group has been flushed, so that a notification may have been sent.
     pub was_flushed: bool,
@@ -113,7 +114,8 @@ impl<T> ByIntegration<T> {
         self.find(position).ok().map(|at| self.0.remove(at).1)
     }
 
-    /// Moves each value to the new position of its integration, or drops it.
+    /// Moves each value to the new position of its integration. Drops the values for which `new_position` returns
+    /// `None`.
     pub(super) fn renumber(&mut self, new_position: impl Fn(u32) -> Option<u32>) {
         for (before, value) in std::mem::take(&mut self.0) {
             if let Some(position) = new_position(before) {
@@ -133,7 +135,8 @@ pub struct DeliveryDetails {
 }
 
 impl LogEntry {
-    /// Returns why another notification is due, or `None` if none is.
+    /// Returns why a notification is due, or `None` if none is. `notified` is the last notification, which is repeated
+    /// if it was decided at or before `repeat_until_ms`.
     pub(super) fn reason(
         notified: Option<&LogEntry>,
         (firing, resolved): (&BTreeSet<u64>, &BTreeSet<u64>),

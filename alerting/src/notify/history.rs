@@ -16,8 +16,8 @@ struct Followed {
     /// The number of notifications that the group sends when the alert resolves: one for each notified integration with
     /// `send_resolved`.
     ends: usize,
-    /// How many more of the group's notifications are about the alert. It is `usize::MAX` while the alert fires in this
-    /// group.
+    /// The number of the group's following `Notified` events that still concern the alert. It is `usize::MAX` while the
+    /// alert fires in this group.
     left: usize,
 }
 

@@ -73,8 +73,9 @@ impl InhibitRule {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inhibitions(Vec<Sources>);
 
-/// The source alerts of one rule, keyed by their values of the `equal` labels and by whether they match the target too.
-/// Each set is sorted by end time, so checking the last alert of a set is enough to know whether any of them fires.
+/// The source alerts of one rule, keyed by their values of the `equal` labels and by whether they also match the rule's
+/// target matchers. Each set is sorted by end time, so checking the last alert of a set is enough to know whether any
+/// of them fires.
 type Sources = HashMap<(Vec<u8>, bool), BTreeSet<(i64, Labels)>>;
 
 fn entry(alert: &Alert) -> (i64, Labels) {

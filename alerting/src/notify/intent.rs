@@ -1,4 +1,5 @@
-//! Intents: notifications that a flush has decided to send, but that are not yet known to be delivered.
+//! Intents: notifications that the flush of an aggregation group has decided to send, but that are not yet known to be
+//! delivered.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,7 +32,8 @@ pub struct Intent {
     pub is_in_doubt: bool,
     /// Why the last attempt for this group and integration failed; empty if none did.
     pub error: String,
-    /// Whether an attempt may be under way. A flush doesn't touch a claimed intent.
+    /// Whether the intent is claimed for a delivery attempt, which may be under way. A flush doesn't change a claimed
+    /// intent.
     #[serde(skip)]
     pub is_claimed: bool,
     /// Whether an attempt has failed under this leader.

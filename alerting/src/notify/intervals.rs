@@ -71,7 +71,7 @@ impl Interval {
         self
     }
 
-    /// Returns how many ranges the interval has.
+    /// Returns the total number of the interval's ranges of times, weekdays, days of the month, months and years.
     pub(super) fn ranges(&self) -> usize {
         let all = [
             &self.times,

@@ -13,9 +13,9 @@ use super::receivers::{MASK, is_secret_key, without_exponent};
 /// The mask of a secret URL. It looks like a URL, because `amtool` refuses a configuration if a URL field doesn't hold
 /// a URL.
 pub(super) const MASKED_URL: &str = "https://<secret>";
-/// The start of a named mask. A named mask is the plain mask followed by an id, which identifies the stored integration
-/// that has the secret. Because it contains the plain mask, a node of version 0.7.0 refuses it instead of storing it as
-/// the secret.
+/// The start of a named mask. A mask is the text that is shown in place of a secret. A named mask is the plain mask
+/// followed by an id, which identifies the stored integration that has the secret. Because a named mask contains the
+/// plain mask, a node of version 0.7.0 refuses it instead of storing it as the secret.
 const NAMED_MASK_START: &str = "<secret>#";
 
 /// The keys in `global` and in `http_config` that hold secrets. In addition, each kind of receiver declares its own
@@ -55,7 +55,8 @@ pub(super) enum Hide {
     /// Nothing is hidden, because the keys in this part are label names.
     Nothing,
     Secrets,
-    /// Secrets and `headers` are hidden. Quorate ignores this part, and its `headers` hold credentials.
+    /// Secrets and `headers` are hidden. This applies to the sections `tracing` and `event_recorder`, which Quorate
+    /// ignores, but whose `headers` hold credentials.
     SecretsAndHeaders,
     /// Secrets and the keys in `SECRETS_OF_FRAGMENTS` are hidden, because the part is in a fragment.
     SecretsOfFragment,
@@ -151,7 +152,8 @@ fn mask(root: &Node) -> String {
 /// Texts that are written in place of some scalars, keyed by the memory address of the scalar's node.
 pub(super) type Replaced<'a> = HashMap<*const Node, &'a str>;
 
-/// Writes a configuration as YAML. `hide` says what to mask in each top-level section.
+/// Writes a configuration as YAML. `hide` says what to mask in each top-level section. The scalars in `replaced` are
+/// written with their replacement texts.
 pub(super) fn write_all(root: &Node, hide: impl Fn(&str) -> Hide, replaced: &Replaced<'_>) -> String {
     let mut out = String::new();
     if let Value::Mapping(sections) = &root.value {
@@ -163,7 +165,8 @@ pub(super) fn write_all(root: &Node, hide: impl Fn(&str) -> Hide, replaced: &Rep
     out
 }
 
-/// Writes what follows the colon of a key or the dash of an item. An item begins on the same line as its dash.
+/// Writes `node` as the value that follows the colon of a key or, if `is_item` is set, the dash of a list item. A list
+/// item begins on the same line as its dash.
 fn write(
     out: &mut String,
     node: &Node,

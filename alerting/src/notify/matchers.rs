@@ -111,7 +111,8 @@ fn parse_matcher(text: &str) -> Result<Matcher, ParseMatcherError> {
     Matcher::new(op, &name, &value).map_err(ParseMatcherError::Regex)
 }
 
-/// Parses a value with or without quotes. A backslash that escapes nothing is kept literally.
+/// Parses a value with or without quotes. A backslash that escapes nothing is kept literally. Returns `None` if the
+/// value contains an unescaped quote or lacks its closing quote.
 fn unquote(text: &str) -> Option<String> {
     let inner = match text.strip_prefix('"') {
         Some(rest) => rest.strip_suffix('"')?,
@@ -145,7 +146,8 @@ pub fn show_matcher(matcher: &Matcher) -> String {
     format!("{name}{}{value}", matcher.op().as_str())
 }
 
-/// Reads the three ways in which a file gives matchers: `PREFIXmatch`, `PREFIXmatch_re` and `PREFIXmatchers`.
+/// Reads the matchers under the keys `match`, `match_re` and `matchers`, each with `prefix` before it, and returns them
+/// sorted.
 pub(super) fn read_matchers(fields: &mut Fields<'_>, prefix: &str) -> Vec<Matcher> {
     let diagnostics = fields.diagnostics();
     let mut matchers = Vec::new();

@@ -36,7 +36,8 @@ pub(super) fn with_fragments(mut root: Node, fragments: &[Fragment]) -> Node {
     root
 }
 
-/// Returns the list under `name` in a mapping, adding it if it is missing.
+/// Returns the list under `name` in a mapping, and adds an empty list if the key is missing or null. Returns `None` if
+/// `mapping` isn't a mapping, or if the value isn't a list.
 fn list_in<'a>(mapping: &'a mut Node, name: &str) -> Option<&'a mut Vec<Node>> {
     let entry = entry_in(mapping, name)?;
     if matches!(entry.value, Value::Null) {

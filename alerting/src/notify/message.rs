@@ -149,7 +149,7 @@ fn status(is_resolved: bool) -> &'static str {
     if is_resolved { "resolved" } else { "firing" }
 }
 
-/// The values that templates see, made once for all texts of an attempt.
+/// The values that templates see. They are built once for each delivery attempt, and shared by all of its templates.
 pub(super) struct TemplateData {
     /// All alerts in order. At most [`MAX_TEMPLATE_ALERTS`] of them have their details, with priority for firing
     /// alerts. The remaining alerts have only a status, so a template can count them, but fails if it reads any other
@@ -200,8 +200,8 @@ impl TemplateData {
         }
     }
 
-    /// Returns the value that a template sees as `.`. It lists all alerts, or just the first `only` of them. Its other
-    /// fields always describe the whole group.
+    /// Returns the value that a template sees as `.`. It lists all alerts or, if `only` is given, at most that number
+    /// of alerts, with the firing ones first. Its other fields always describe the whole group.
     pub(super) fn value(&self, only: Option<usize>, reason: &str, route_labels: &Value) -> Value {
         let some = |count| {
             Value::list(
@@ -260,7 +260,7 @@ impl WebhookBody<'_> {
         }
     }
 
-    /// Lists at most `count` alerts. The other fields still describe all alerts.
+    /// Limits the body's list of alerts to the first `count`. The other fields still describe all alerts.
     pub(super) fn listing(mut self, count: usize) -> Self {
         let all = self.alerts.0.alerts;
         self.alerts.0.alerts = all.get(..count).unwrap_or(all);

@@ -11,8 +11,8 @@ pub fn is_of_web_ui(text: &str) -> bool {
         .is_some_and(|line| line.trim_end() == OF_WEB_UI)
 }
 
-/// Adds the web UI's marker line to `written` if `original` has it. `written` is the same configuration, written again
-/// without comments.
+/// Adds the web UI's marker line to `written` if `original` has it. `written` is `original` after it was parsed and
+/// serialised, which drops all comments.
 pub(super) fn with_origin_of(original: &str, written: String) -> String {
     if is_of_web_ui(original) {
         return format!("{OF_WEB_UI}\n{written}");

@@ -74,7 +74,8 @@ pub fn level_7_feature(text: &str, files: &[TemplateFile]) -> Option<&'static st
     if root.get("route").is_some_and(has_timeout) {
         return Some("`acknowledgement_timeout`");
     }
-    // A field such as `.Annotations.acknowledgeURL` is not a call of the function.
+    // Only whole words count as calls, because a field such as `.Annotations.acknowledgeURL` is not a call of the
+    // function.
     let calls = |text: &str, name: &str| {
         let actions = text
             .split("{{")

@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::{Alert, Silence, SilenceMatcher};
 
-/// The maximum number of a batch's invalid alerts that an error message names.
+/// The maximum number of invalid alerts that the error message of a batch names.
 const MAX_NAMED_ALERTS: usize = 10;
 /// The maximum number of characters of the input that an error message quotes.
 const MAX_QUOTED_CHARS: usize = 200;
@@ -57,7 +57,7 @@ enum InvalidAlert {
 pub struct PostedAlerts {
     /// The valid alerts. A time that the client left out is 0.
     pub alerts: Vec<Alert>,
-    /// Which alerts are invalid, and why.
+    /// A message that says which alerts are invalid, and why. `None` if all alerts are valid.
     pub refusal: Option<String>,
 }
 
@@ -73,8 +73,8 @@ pub struct PostedSilence {
 /// Labels or annotations. A value may be `null`, which Go reads as an empty string.
 type Texts = BTreeMap<String, Option<String>>;
 
-/// A posted alert. Alertmanager accepts keys in any case, because Go's JSON decoder does. The aliases cover other
-/// spellings of the keys for that reason.
+/// A posted alert. Alertmanager's keys are case-insensitive, because Go's JSON decoder ignores case. The aliases accept
+/// some of the other spellings.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct AlertJson {
@@ -108,7 +108,7 @@ struct MatcherJson {
     name: String,
     value: String,
     is_regex: bool,
-    /// Old clients leave this field out.
+    /// Whether the matcher is positive (`=` or `=~`). Old clients leave this field out, which means `true`.
     is_equal: Option<bool>,
 }
 
@@ -152,8 +152,8 @@ fn alert(json: AlertJson, starts_at_ms: i64, ends_at_ms: i64, now_ms: i64) -> Re
     if ends_at_ms != 0 && ends_at_ms < starts_at_ms {
         return Err(InvalidAlert::EndsBeforeStart);
     }
-    // An alert without a start time keeps the 0 here, and gets the time at which it is received later. But if the alert
-    // has already ended, its end time is used as its start time.
+    // If the client gave no start time, the start time stays 0 here, and is later set to the time at which the alert
+    // was received. But if the alert has already ended, its end time is used as its start time.
     let begins_at_end = starts_at_ms == 0 && ends_at_ms <= now_ms;
     Ok(Alert {
         labels,
@@ -216,12 +216,12 @@ fn time_ms(field: &'static str, text: &str) -> Result<i64, PostedError> {
     let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
     let local_ms = local.duration_since(date(1970, 1, 1).at(0, 0, 0, 0)).as_millis();
     let offset_seconds = pieces.to_numeric_offset().map_or(0, |offset| offset.seconds());
-    // People write 9999-12-31 for "never". That date is one day after the latest time that can be formatted, so times
-    // are clamped to that limit.
+    // People write 9999-12-31 for "never". That date is one day after the latest time that can be formatted, so later
+    // times are clamped to that time.
     let last_ms = Timestamp::MAX.as_second() * 1_000;
     let time_ms = i64::try_from(local_ms - i128::from(offset_seconds) * 1_000).unwrap_or(last_ms);
-    // The result 0 means "no time", which Go writes as the year 1. A time in a later year up to 1970 is a real time in
-    // the past, so it is clamped to 1 instead of 0.
+    // The result 0 means "no time", which Go writes as the year 1. A time after the year 1 and before 1970 is a real
+    // time in the past, so it is clamped to 1 instead of 0.
     Ok(time_ms.clamp(i64::from(local.year() > 1), last_ms))
 }
 

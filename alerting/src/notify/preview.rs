@@ -12,7 +12,7 @@ use super::group::DeliveryDetails;
 use super::on_call::Overrides;
 use super::state::{Context, Notifications};
 
-/// How many alerts one step routes or flushes.
+/// The maximum number of alerts that one call of `step` routes or flushes.
 const STEP_ALERTS: usize = 1_000;
 
 /// An alert that has fired.
@@ -39,8 +39,8 @@ pub struct Recipient {
     pub integration: Option<&'static str>,
 }
 
-/// The number and times of the notifications with firing alerts that a recipient got. For a receiver without an
-/// integration, the alerts that were routed to it are counted instead.
+/// How often and when a recipient was notified of firing alerts. For a receiver without an integration, the alerts that
+/// were routed to it are counted instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Notified {
     /// The number of notifications or alerts.

@@ -25,7 +25,8 @@ const DEFAULT_TEMPLATES: &str = include_str!("../default.tmpl");
 /// still visible.
 const NOBODY: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
 
-/// Each text is held in memory three times: as it was stored, as it was written, and as a template.
+/// The factor from the size of the parsed YAML to the memory of a configuration. Each text is held in memory three
+/// times: as it was stored, as it was written, and as a template.
 const MEMORY_PER_PARSED_BYTE: usize = 3;
 /// The approximate memory of an integration with its default templates.
 const INTEGRATION_BYTES: usize = 4 << 10;
@@ -195,8 +196,8 @@ impl NotifyConfig {
         all
     }
 
-    /// Whether alerts are notified independently of each other. That is the case if each alert has a group of its own
-    /// and there are no inhibition rules.
+    /// Whether the notifications of each alert are independent of all other alerts. That is the case if each alert has
+    /// a group of its own and there are no inhibition rules.
     pub fn notifies_each_alert_alone(&self) -> bool {
         self.inhibit_rules.is_empty() && self.routes.iter().all(|route| route.group_by.is_none())
     }
@@ -210,7 +211,8 @@ impl NotifyConfig {
         self.receivers.get(receiver).map_or(&[], Vec::as_slice)
     }
 
-    /// The integrations that are notified for a receiver at a time.
+    /// Returns the integrations through which a receiver is notified at `time_ms`. For a receiver with a schedule, they
+    /// depend on who is on call then.
     pub fn integrations_at(&self, receiver: &str, overrides: &Overrides, time_ms: i64) -> &[Integration] {
         match self.on_call.timeline(receiver, overrides) {
             Some(timeline) => self.integrations(timeline.at(time_ms).receiver),

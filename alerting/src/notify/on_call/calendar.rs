@@ -7,7 +7,7 @@ use super::{OnCall, Overrides, Shift};
 
 const PAST_MS: i64 = 30 * DAY_MS;
 const FUTURE_MS: i64 = 180 * DAY_MS;
-/// The longest line, without its line break.
+/// The maximum length of a line, without its line break.
 const LINE_BYTES: usize = 75;
 
 /// Returns a calendar with a person's shifts in all schedules, from a month ago to half a year ahead. `url` is the URL
@@ -21,9 +21,9 @@ pub fn calendar(on_call: &OnCall, overrides: &Overrides, person: &str, url: &str
     line("X-WR-CALNAME", &text(&format!("On call: {person}")));
     line("REFRESH-INTERVAL;VALUE=DURATION", "PT1H");
     line("X-PUBLISHED-TTL", "PT1H");
-    // The period starts at a day boundary, so that it moves only once a day. This keeps the `UID` of the first event
-    // the same between requests: that event is clipped to the start of the period, and its start time is part of its
-    // `UID`.
+    // The calendar's period starts at midnight UTC, so that it moves only once a day. This keeps the `UID` of the first
+    // event the same between requests: that event is clipped to the start of the period, and its start time is part of
+    // its `UID`.
     let today_ms = now_ms - now_ms.rem_euclid(DAY_MS);
     let last_ms = today_ms + FUTURE_MS;
     let mut event = |id: &str, summary: &str, start_ms: i64, end_ms: i64| {

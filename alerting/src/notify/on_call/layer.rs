@@ -78,7 +78,7 @@ pub(super) struct Layer {
 }
 
 impl Layer {
-    /// Reads a layer, or returns `None` if it has an error.
+    /// Reads a layer. Returns `None` if an error makes the layer unusable.
     pub(super) fn read(
         node: &Node,
         number: usize,

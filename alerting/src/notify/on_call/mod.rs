@@ -24,7 +24,8 @@ const MAX_SCHEDULES: usize = 100;
 const MAX_LAYERS: usize = 10;
 /// The maximum length of a name. It is limited because names are stored with overrides and written into calendars.
 const MAX_NAME_BYTES: usize = 200;
-/// How many layers and time intervals one request for shifts may evaluate, in all schedules together.
+/// The maximum number of evaluations of layers and time intervals for one request for shifts, in all schedules
+/// together.
 const MAX_WORK: usize = 1_000_000;
 /// How far ahead a schedule is checked for gaps.
 const GAPS_WITHIN_MS: i64 = 366 * quorate_series::DAY_MS;
@@ -49,9 +50,8 @@ pub struct OnCall {
     pub people: BTreeMap<String, String>,
     /// The schedules, keyed by the name of their receiver.
     pub schedules: BTreeMap<String, Schedule>,
-    /// The integrations of all people and fallbacks. Every schedule uses this one list. So a position always refers to
-    /// the same person's integration, no matter who is on call, and the notification log stays valid across a
-    /// hand-over.
+    /// The integrations of all people and fallbacks. All schedules share this list. So a position always refers to the
+    /// same person's integration, no matter who is on call, and the notification log stays valid across a hand-over.
     pub(super) integrations: Vec<Integration>,
     /// The positions of each receiver's integrations in `integrations`.
     pub(super) positions: BTreeMap<String, Range<u32>>,
@@ -143,7 +143,7 @@ impl OnCall {
         }
     }
 
-    /// Returns the receiver that owns the integration at this position of a schedule.
+    /// Returns the name of the receiver that owns the integration at this position of `integrations`.
     pub fn owner(&self, position: u32) -> Option<&str> {
         let mut all = self.positions.iter();
         Some(all.find(|(_, positions)| positions.contains(&position))?.0)

@@ -19,8 +19,8 @@ pub struct Override {
     pub starts_at_ms: i64,
     /// When the override ends, in Unix milliseconds, exclusive.
     pub ends_at_ms: i64,
-    /// Where overrides overlap, the one with the higher number wins. Creation times can't decide that, because the
-    /// clocks of two leaders may differ.
+    /// The override's precedence. Where overrides overlap, the one with the higher number wins. Creation times can't
+    /// decide that, because the clocks of two leaders may differ.
     pub number: u64,
     /// Who created the override.
     pub created_by: String,

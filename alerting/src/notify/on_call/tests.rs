@@ -340,7 +340,7 @@ fn check(case: &Case, location: &str) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// `PROPTEST_CASES` is the number of cases, and is 1 by default.
+/// Checks random cases in one time zone. `PROPTEST_CASES` sets the number of cases, and is 1 by default.
 fn check_zone(location: &str) {
     let cases_of_zone = std::env::var("PROPTEST_CASES").map_or(1, |text| text.parse().unwrap());
     let mut runner = TestRunner::new(ProptestConfig::with_cases(cases_of_zone));

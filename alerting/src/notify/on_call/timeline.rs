@@ -100,8 +100,8 @@ impl<'a> Timeline<'a> {
     /// Returns the consecutive shifts of a period. The list ends before the period does if computing it takes more than
     /// `max_work` evaluations of layers and time intervals.
     pub(super) fn shifts(&self, period_ms: Range<i64>, max_work: usize) -> Vec<Shift<'a>> {
-        // Each step evaluates the layers and the overrides, and 100 overrides count as one unit of work. The 4 is the
-        // caller's cost of writing out the resulting shift.
+        // Each step costs the work of all layers, one unit for every 100 overrides, and 4 units for the caller's work
+        // of writing out the resulting shift.
         let layers: usize = self.schedule.layers.iter().map(Layer::work).sum();
         let max_steps = max_work / (4 + layers + self.overrides.len() / 100);
         let mut shifts = Vec::<Shift<'a>>::new();

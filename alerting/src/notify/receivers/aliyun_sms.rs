@@ -110,7 +110,7 @@ impl AliyunSms {
         let login =
             format!("ACS3-HMAC-SHA256 Credential={key_id},SignedHeaders={names},Signature={signature}");
         let request = Request::new(Method::Post, format!("{server}/?{query}")).header("Authorization", login);
-        // The client writes the header `host` itself.
+        // The first header, `host`, is skipped, because the HTTP client adds it.
         headers
             .into_iter()
             .skip(1)

@@ -42,7 +42,7 @@ struct Login {
     secret: Secret,
 }
 
-/// Which mails of a group make one thread.
+/// Which mails of a group belong to the same mail thread: all of them, or those of one day.
 #[derive(Clone, Copy)]
 enum Threading {
     All,
@@ -163,7 +163,7 @@ impl Email {
     fn usual_headers(&self, sending: &Sending<'_>, from: &str) -> BTreeMap<String, String> {
         let now = Timestamp::from_millisecond(sending.now_ms).unwrap_or_default();
         let domain = from.rsplit('@').next().filter(|domain| domain.is_ascii());
-        // Each attempt has the same id, so that a repeated mail can be recognised.
+        // All attempts use the same message id, so that a repeated mail can be recognised.
         let id = format!("<{}@{}>", sending.notification.id, domain.unwrap_or("quorate"));
         let date = now.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string();
         let mut headers = vec![("Message-Id", id), ("Date", date)];

@@ -19,9 +19,9 @@ const BYTES_PER_INTEGRATION: usize = 16 << 10;
 /// The section `global`. The fields have the names of their keys.
 pub(in crate::notify) struct Globals {
     pub(in crate::notify) resolve_timeout_ms: i64,
-    /// The section or its first error, for [`Keys::inherit`].
+    /// The parsed `http_config` or its first error, for [`Keys::inherit`].
     pub(super) http_config: Result<Arc<HttpConfig>, Diagnostic>,
-    /// The section or its first error, for [`Keys::inherit`].
+    /// The parsed `smtp_tls_config` or its first error, for [`Keys::inherit`].
     pub(super) smtp_tls_config: Result<TlsConfig, Diagnostic>,
     pub(super) smtp_from: Option<Text>,
     pub(super) smtp_hello: Option<String>,
@@ -56,7 +56,7 @@ pub(in crate::notify) struct Globals {
 }
 
 impl Globals {
-    /// Reads the section. If the section is absent, `node` has no value.
+    /// Reads the section. If the section is absent, `node` is null.
     pub(in crate::notify) fn read(node: &Node, report: &Report) -> Globals {
         let mut keys = Keys::of(node, "global", report);
         let url =

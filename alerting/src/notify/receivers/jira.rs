@@ -216,8 +216,8 @@ impl Jira {
         Ok(fields)
     }
 
-    /// Renders the description. Version 3 of the API accepts only Atlassian's document format, so a text that isn't
-    /// JSON is wrapped in it.
+    /// Renders the description, or returns `None` if it is empty. Version 3 of the API accepts only Atlassian's
+    /// document format, so for that version a text that isn't a JSON object is wrapped in such a document.
     fn description(&self, sending: &mut Sending<'_>) -> Option<Json> {
         let text = &self.description.text;
         if !self.api_url.trim_end_matches('/').ends_with("/3") {

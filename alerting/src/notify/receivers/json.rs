@@ -7,7 +7,8 @@ use crate::notify::render::{Fallback, Limit, Renderer, Text};
 
 /// The maximum nesting depth of a rendered text that is parsed as YAML.
 const MAX_DEPTH: usize = 32;
-/// The longest rendered text that is parsed as YAML. A longer text becomes a structure only if it is JSON.
+/// The maximum length of a rendered text that is parsed as YAML. A longer text is converted to a list or a mapping only
+/// if it is JSON.
 const MAX_YAML_BYTES: usize = 64 << 10;
 
 /// A part of the configuration that becomes JSON, such as the `payload` of a webhook.

@@ -24,13 +24,14 @@ pub(in crate::notify) struct Report {
     pub(in crate::notify) rejections: Diagnostics,
     /// Warnings about settings that are accepted, but have no effect or probably not the intended effect.
     pub(in crate::notify) warnings: Diagnostics,
-    /// An error of `global` that an integration inherits. It keeps the integration from working, but is reported only
-    /// once, for `global`.
+    /// The first error in `global` that an integration inherits. The error keeps the integration from working, but is
+    /// reported only once, for `global`.
     inherited: OnceCell<Diagnostic>,
 }
 
 impl Report {
-    /// Merges the report of a part of the file, and returns its first error.
+    /// Adds the report of a part of the file to this report. Returns the first error that keeps the part from working,
+    /// which may be inherited from `global`.
     pub(super) fn add(&self, part: Report) -> Option<Diagnostic> {
         let diagnostics = part.diagnostics.into_sorted();
         let first = diagnostics.first().cloned().or(part.inherited.into_inner());
@@ -74,8 +75,9 @@ impl Secret {
     }
 }
 
-/// Rewrites a whole number that has an exponent as plain digits. Grafana passes numbers through floats, and writes a
-/// large one with an exponent.
+/// Rewrites a whole number that has an exponent as plain digits, or returns `None` for any other text and for numbers
+/// of more than 15 digits. This is needed because Grafana converts numbers to floats, and writes large floats with an
+/// exponent.
 pub(in crate::notify) fn without_exponent(text: &str) -> Option<String> {
     let number = text.parse::<f64>().ok().filter(|_| text.contains("e+"))?;
     (number.fract() == 0.0 && number.abs() < 1e15).then(|| number.to_string())
@@ -138,7 +140,7 @@ impl<'a> Keys<'a> {
         })
     }
 
-    /// Reads a text as it was written. An empty one counts as absent.
+    /// Reads a string that isn't a template. An empty string counts as absent.
     pub(super) fn string(&mut self, name: &str) -> Option<String> {
         Some(self.fields.text(name)).filter(|text| !text.is_empty())
     }
@@ -238,7 +240,7 @@ impl<'a> Keys<'a> {
     }
 
     fn check_url(&self, node: &Node, name: &str, text: &str) {
-        // The address may hold a secret, so it isn't shown.
+        // The messages don't quote the URL, because it may hold a secret.
         if text.contains(MASK) {
             let what = format!("`{name}` reads {MASK}: this works only where the real one is stored already");
             self.report.warnings.at(node, what);

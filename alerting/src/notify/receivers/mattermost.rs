@@ -162,8 +162,8 @@ impl Priority {
         priority
     }
 
-    /// Renders the priority. An unknown level becomes `standard`, and options that the level doesn't have are left out,
-    /// because Mattermost refuses both.
+    /// Renders the priority. An unknown level becomes `standard`, and options that the level doesn't support are left
+    /// out. Mattermost would refuse the post in both cases.
     fn render(&self, render: &mut Renderer<'_>) -> Json {
         let mut level = render.value(&self.level).to_lowercase();
         if !matches!(level.as_str(), "urgent" | "important" | "standard") {

@@ -65,13 +65,14 @@ trait Receiver: Sized + Send + Sync + 'static {
     /// `http_config` are always masked.
     const SECRET_KEYS: &'static [&'static str];
 
-    /// Reads the integration's keys and reports their errors. A key that isn't read is an error.
+    /// Reads the integration's keys and reports their errors. A key in the configuration that this method doesn't read
+    /// is reported as unknown.
     fn read(keys: &mut Keys<'_>, globals: &Globals) -> Self;
 
     /// Renders the notification and delivers it, in as many requests as that takes.
     fn send(&self, sending: &mut Sending<'_>) -> impl Future<Output = Result<(), Verdict>> + Send;
 
-    /// How long an attempt may take, if the file says so.
+    /// The timeout of one attempt, if the configuration sets one.
     fn timeout(&self) -> Option<Duration> {
         None
     }
@@ -150,7 +151,8 @@ pub struct Integration {
     kind: &'static str,
     timeout: Option<Duration>,
     drops_on_doubt: bool,
-    /// `Err` holds the diagnostic of an invalid integration, which a stored configuration may contain.
+    /// The integration's settings, or the error message if they are invalid. A stored configuration may contain invalid
+    /// integrations.
     receiver: Result<Arc<dyn AnyReceiver>, Arc<str>>,
 }
 
