@@ -18,7 +18,8 @@ const MAX_LABELS: usize = 100;
 /// How many steps the escalation of a route may have.
 const MAX_ESCALATIONS: usize = 10;
 
-/// The memory limit for all routes together. A route copies what it inherits, so a small file could take much memory.
+/// The memory limit for all routes together. It is needed because each route copies the settings that it inherits, so a
+/// small file could take a lot of memory.
 const MAX_TREE_BYTES: usize = 128 << 20;
 
 /// The receivers and time intervals that the file defines, and that routes may refer to.
@@ -113,7 +114,7 @@ impl Routes {
         true
     }
 
-    /// Reads the tree of a file.
+    /// Reads the routing tree of a configuration.
     pub(super) fn read(node: &Node, names: &Names<'_>, diagnostics: &Diagnostics) -> Routes {
         let mut routes = Routes(Vec::new());
         let top = Route {
@@ -159,8 +160,8 @@ impl Routes {
         routes
     }
 
-    /// Reads a route that inherits from the root, and returns its index. It gets no alerts until it is passed to
-    /// [`Routes::try_first`].
+    /// Reads a route that inherits from the root, and returns its index. The new route gets no alerts until its index
+    /// is passed to [`Routes::try_first`].
     pub(super) fn read_child(
         &mut self,
         node: &Node,
@@ -175,7 +176,7 @@ impl Routes {
         Some(self.add(node, &root, names, diagnostics, 1, tree_bytes))
     }
 
-    /// Puts routes before the children of the root.
+    /// Inserts routes as the first children of the root.
     pub(super) fn try_first(&mut self, routes: Vec<usize>) {
         if let Some(root) = self.0.first_mut() {
             root.routes.splice(..0, routes);
@@ -352,7 +353,8 @@ fn read_labels(fields: &mut Fields<'_>, above: &Arc<BTreeMap<String, Text>>) -> 
     labels
 }
 
-/// Reads `group_by`, or returns `None` if the route inherits it. An empty list puts all alerts into one group.
+/// Reads `group_by`. Returns `None` if the route inherits it, and `Some(None)` for `...`, which groups by all labels.
+/// An empty list puts all alerts into one group.
 fn read_group_by(fields: &mut Fields<'_>) -> Option<Option<BTreeSet<String>>> {
     let diagnostics = fields.diagnostics();
     let is_given = fields.has_list("group_by");

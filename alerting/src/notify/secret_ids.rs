@@ -1,15 +1,17 @@
 //! The ids in named masks, which have the form `<secret>#ID`. An id stands for the secrets of one integration, and
 //! reveals nothing about them.
 //!
-//! A new id is a hash of the configuration's revision and of the integration's `Location`. When the integration is
-//! saved again with its masks unchanged, a comment in the stored text maps its new location to the old id. Without that
-//! comment, the id is unknown in the next revision. So an id always refers to the secrets that it was created for.
+//! A new id is a hash of the configuration's revision and of the integration's `Location`. If a user saves the
+//! configuration again and leaves the integration's masks unchanged, a comment in the stored text maps the
+//! integration's new location to its old id. An id that this comment doesn't list is invalid in the next revision. So
+//! an id always refers to the secrets that it was created for.
 
 use std::collections::BTreeMap;
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// The start of the last line of a stored text. Pairs of `LOCATION=ID` follow it.
+/// The start of the comment that lists the ids carried over from earlier revisions, as `LOCATION=ID` pairs. The comment
+/// is the last line of a stored text.
 const COMMENT: &str = "# secret-ids:";
 
 /// Where an integration is in a configuration.

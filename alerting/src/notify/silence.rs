@@ -162,7 +162,7 @@ pub enum SilenceError {
     /// The silence exceeds [`MAX_SILENCE_BYTES`].
     #[error("a silence may have at most {} MiB, its compiled regular expressions included", MAX_SILENCE_BYTES >> 20)]
     TooLarge,
-    /// All of the matchers match an absent label.
+    /// All of the matchers are positive, and match an absent label.
     #[error("at least one matcher must not match the empty string")]
     MatchesEverything,
     /// The end is not after the start.

@@ -9,8 +9,8 @@ use super::matchers::all_match;
 use super::silence::{Silence, SilenceState};
 use crate::rows::Rows;
 
-/// The maximum number of alternatives for which a matcher is indexed by each value. A matcher with more alternatives is
-/// indexed by their common prefix.
+/// The maximum number of alternatives, as in `a|b|c`, up to which a matcher is indexed under each of them. A matcher
+/// with more alternatives is indexed by their common prefix.
 const MAX_INDEXED_VALUES: usize = 1_000;
 
 /// The maximum length of an indexed substring. It is limited because each distinct length costs a pass over the value
@@ -21,7 +21,7 @@ const MAX_INFIX: usize = 12;
 #[derive(Clone, Debug, Default)]
 pub struct Silences {
     rows: Rows<String, Silence>,
-    /// The silences that had not expired when they were added.
+    /// The compiled form of the silences that had not expired when they were added, keyed by id.
     compiled: HashMap<String, Arc<Compiled>>,
     /// The index by label name. Each compiled silence is indexed under one of its matchers. Only a matcher that
     /// requires its label to be present can be used for that.
@@ -45,10 +45,12 @@ type Buckets = HashMap<String, Vec<Arc<Compiled>>>;
 #[derive(Clone, Debug, Default)]
 struct ByValue {
     whole: Buckets,
-    /// Regular expressions, by the length of their literal prefix. Most have such a prefix. Matchers with neither a
-    /// prefix nor a known substring are under the length 0.
+    /// The silences that are indexed by the literal prefix of a regular expression, keyed by the length of that prefix.
+    /// Most regular expressions have such a prefix. Matchers with neither a prefix nor a known substring are under the
+    /// length 0.
     by_prefix: BTreeMap<usize, Buckets>,
-    /// Regular expressions without a literal prefix, by the length of a substring that all their matches contain.
+    /// The silences whose regular expression has no literal prefix, but a substring that all of its matches contain.
+    /// The key is the length of that substring.
     by_infix: BTreeMap<usize, Buckets>,
 }
 

@@ -54,17 +54,17 @@ const SECTIONS: [(&str, &str); 3] = [
     ("/http_config/", "http_config"),
     ("/smtp_tls_config/", "tls_config"),
 ];
-/// The id for the mask of a secret that a user typed in, and that was removed when the configuration was saved as a
-/// draft.
+/// A special id in a named mask. It marks a secret that a user typed in, but that was discarded when the configuration
+/// was saved as a draft.
 const FORGOTTEN: &str = "0";
-/// The maximum total size of the paths in a configuration. It needs a limit because a long key is repeated in the path
-/// of every value below it.
+/// The maximum total size of the paths of all values in a configuration, such as `/http_config/proxy_url`. The limit is
+/// needed because a long key is repeated in the path of every value below it.
 const MAX_PATH_BYTES: usize = 32 << 20;
 /// The maximum number of values in `global`. It needs a limit because `global` is compared again for each kind of
 /// integration in each receiver.
 const MAX_GLOBAL_VALUES: usize = 500;
 
-/// The scalars of an integration or of a section, by their paths.
+/// An integration or a section of the configuration, with its scalars keyed by their paths.
 struct Unit<'a> {
     node: &'a Node,
     leaves: BTreeMap<String, Leaf<'a>>,
@@ -126,7 +126,8 @@ impl<'a> Unit<'a> {
         self.leaves.iter().filter(|(_, leaf)| leaf.is_mask())
     }
 
-    /// Returns the id of the stored integration that the unit's masks name, if any of them names one.
+    /// Returns the id of the stored integration that the unit's masks name, if any of them names one. Fails if the
+    /// masks name several integrations, or if a mask has the id `FORGOTTEN`.
     fn named_id(&self) -> Result<Option<&'a str>, Diagnostic> {
         if let Some((_, mask)) = self
             .masks()
@@ -141,16 +142,16 @@ impl<'a> Unit<'a> {
         }
     }
 
-    /// Returns the id that the unit keeps in the next revision. It keeps its id only if all of its secrets are masks,
-    /// so that none was typed in.
+    /// Returns the id that the unit keeps in the next revision. The unit keeps its id only if all of its secrets are
+    /// masks, which means that the user typed in no new secret.
     fn kept_id(&self) -> Option<&'a str> {
         let mut secrets = self.leaves.values().filter(|leaf| leaf.is_secret());
         let has_typed = secrets.any(|leaf| !leaf.is_mask());
         self.named_id().ok()?.filter(|_| !has_typed)
     }
 
-    /// Returns the settings as an editor sees them, with secrets masked and defaults left out. The result is the same
-    /// for a stored unit and for one that is sent back unchanged.
+    /// Returns the settings as a user who edits them sees them, with secrets masked and defaults left out. The result
+    /// is the same for a stored unit and for one that is sent back unchanged.
     fn appearance(&self) -> Settings<'a> {
         let is_hidden = |leaf: &Leaf<'_>| leaf.is_secret() || has_mask(leaf.text);
         let leaves = self
@@ -239,7 +240,7 @@ fn section<'a>(node: &'a Node, key: &str) -> Option<&'a Node> {
 }
 
 /// Whether a template chooses the host of a destination. A stored secret must not be sent to such a host, because a
-/// user could redirect it by editing the templates or the alerts that they read.
+/// user could redirect the secret by editing the templates, or the alerts that the templates read.
 fn has_templated_host(destination: &Settings<'_>) -> bool {
     let has_host = |start: &str| {
         start
@@ -288,7 +289,7 @@ fn is_default(path: &str, text: &str) -> bool {
     DEFAULTS.contains(&(last_key(path), text))
 }
 
-/// The integrations of each receiver, by the key of their kind.
+/// The integrations, keyed by the name of their receiver and then by their section, such as `slack_configs`.
 type Receivers<'a> = BTreeMap<&'a str, BTreeMap<&'a str, Vec<Unit<'a>>>>;
 
 fn receivers_of(root: &Node) -> Receivers<'_> {

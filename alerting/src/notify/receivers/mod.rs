@@ -156,7 +156,7 @@ pub struct Integration {
     receiver: Result<Arc<dyn AnyReceiver>, Arc<str>>,
 }
 
-/// The output has no settings, because they hold secrets.
+/// Prints only the kind of the integration, because its settings hold secrets.
 impl fmt::Debug for Integration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Integration({})", self.kind)
@@ -177,7 +177,7 @@ impl Integration {
         self.kind
     }
 
-    /// Returns how long one attempt may take, if the file sets that. `timeout: 0s` counts as not set.
+    /// Returns the timeout of one attempt, if the configuration sets one. `timeout: 0s` counts as not set.
     pub fn timeout(&self) -> Option<Duration> {
         self.timeout
     }

@@ -10,7 +10,7 @@ use super::{Globals, Keys, Receiver, Sending, Verdict};
 use crate::notify::exchange::ServiceResponse;
 use crate::notify::render::{Limit, Text};
 
-/// Teams refuses a message of more than 28 KB.
+/// The maximum size of a request's body. Teams refuses a message of more than 28 KB.
 const MAX_BODY_BYTES: usize = 28_000;
 pub(super) const TITLE: Limit = Limit::JsonBytes(4_000);
 

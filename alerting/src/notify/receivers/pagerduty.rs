@@ -15,7 +15,7 @@ const URL_V2: &str = "https://events.pagerduty.com/v2/enqueue";
 const URL_V1: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
 const MAX_EVENT_BYTES: usize = 512_000;
 const SUMMARY: Limit = Limit::Chars(1_024);
-/// The default details of every event. A detail of the same name in the configuration overrides one of these.
+/// The default details of every event. A detail with the same name in the configuration overrides the default.
 const DETAILS: [(&str, &str); 4] = [
     ("firing", "{{ toJson .Alerts.Firing }}"),
     ("resolved", "{{ toJson .Alerts.Resolved }}"),
@@ -164,7 +164,8 @@ impl PagerDuty {
         with_optional(event, client.unwrap_or_default())
     }
 
-    /// Renders the details, with as many alerts as fit into `room` bytes.
+    /// Renders the details, with as many alerts as fit into `room` bytes. If the details can't be made to fit, returns
+    /// a note that they are left out.
     fn details(&self, render: &mut Renderer<'_>, room: usize) -> Json {
         let fitting = [1, 2, 4, 16].into_iter().find_map(|share| {
             render.tentatively(|render| {

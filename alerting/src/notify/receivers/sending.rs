@@ -1,4 +1,4 @@
-//! The context of a receiver during one attempt.
+//! The state and the helper methods that a receiver uses during one delivery attempt.
 
 use std::sync::OnceLock;
 
@@ -33,7 +33,8 @@ pub(super) struct Sending<'a> {
     /// The secrets that this attempt has used. They are removed from its error message, because a service may quote
     /// them when it refuses a request.
     hidden: Vec<String>,
-    /// The HTTP configuration that the requests were made with. An integration has only one.
+    /// The HTTP configuration that the requests were made with. It is kept so that its credentials can be removed from
+    /// an error message. All requests of an integration use the same configuration.
     http_config: OnceLock<HttpConfig>,
 }
 
@@ -71,7 +72,8 @@ impl<'a> Sending<'a> {
         sha256_hex(self.notification.group_key.as_bytes())
     }
 
-    /// Keeps a text out of the error of this attempt.
+    /// Registers a secret to be removed from this attempt's error message, also in its URL-encoded and JSON-escaped
+    /// forms. A secret that is shorter than `MIN_HIDDEN_BYTES` is ignored.
     pub(super) fn hide(&mut self, secret: &str) {
         if secret.len() >= MIN_HIDDEN_BYTES {
             let in_json = secret.replace('\\', "\\\\").replace('"', "\\\"");
@@ -119,7 +121,8 @@ impl<'a> Sending<'a> {
         Ok(value.to_owned())
     }
 
-    /// Renders a secret URL that may be a template. An inserted value can't escape from its part of the URL.
+    /// Renders a secret URL that may be a template. Inserted values are escaped, so a value can't change other parts of
+    /// the URL.
     pub(super) async fn templated_url(&mut self, secret: &Secret) -> Result<String, Verdict> {
         let text = self.secret_template(secret).await?;
         let url = self.render.url(&text).map_err(|_| broken(secret))?;

@@ -15,7 +15,7 @@ use crate::notify::exchange::ServiceResponse;
 use crate::notify::render::{Limit, Renderer, Text};
 
 const TITLE: Limit = Limit::Chars(1_024);
-/// Slack silently drops text beyond this length.
+/// The limit for each text. Slack silently drops text beyond this length.
 const TEXT: Limit = Limit::Chars(40_000);
 
 pub(super) struct Slack {
@@ -139,7 +139,7 @@ impl Receiver for Slack {
         if let Some(posted) = receipt.and_then(|receipt| serde_json::from_str::<Posted>(receipt).ok()) {
             let update = with_optional(body.clone(), json!(posted));
             let response = self.call(sending, Some("chat.update"), &update).await?;
-            // A user may have deleted the message. Then the update is posted as a new one.
+            // If the message can't be updated, for example because a user deleted it, a new message is posted below.
             let error = &response.json()["error"];
             if !matches!(
                 error.as_str(),
@@ -264,7 +264,7 @@ fn check_response(response: &ServiceResponse, now_ms: i64) -> Result<(), Verdict
 }
 
 impl Field {
-    /// Reads a field. `short` is the default for a field without that key.
+    /// Reads a field. The argument `short` is used if the field has no key `short`.
     pub(super) fn read(keys: &mut Keys<'_>, short: Option<bool>) -> Field {
         Field {
             title: keys.template("title", ""),

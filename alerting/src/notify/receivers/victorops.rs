@@ -78,8 +78,8 @@ impl Receiver for VictorOps {
 
     async fn send(&self, sending: &mut Sending<'_>) -> Result<(), Verdict> {
         let api_key = escape_path(&sending.secret(&self.api_key).await?);
-        // A routing key that would change the URL's path is left out. VictorOps then uses its default route, which is
-        // better than not paging anybody.
+        // The routing keys `.` and `..` are left out, because they would change the URL's path. VictorOps then uses its
+        // default route, which is better than not paging anybody.
         let mut routing_key = escape_path(&sending.render.value(&self.routing_key));
         if is_dot_segment(&routing_key) {
             sending.render.warn(format!(

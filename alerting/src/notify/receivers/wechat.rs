@@ -126,8 +126,8 @@ impl WeChat {
         let login = format!("access_token={}", escape_query(token));
         let url = with_query(&join_url(&self.api_url, "message/send"), &login);
         let response = sending.request(&self.http, sending.post(url, body)).await?;
-        // WeChat itself always responds with 200, so any other status comes from something in between, such as a proxy.
-        // As in Alertmanager, it is retried.
+        // WeChat itself always responds with 200, so any other status comes from an intermediary, such as a proxy. The
+        // request is then retried, as in Alertmanager.
         if response.status != 200 {
             return Err(response.later(sending.now_ms));
         }

@@ -42,7 +42,8 @@ impl Limit {
         self.size_of(text) <= self.max_size()
     }
 
-    /// Returns the beginning of `text` followed by `ending`, such that the result is within the limit.
+    /// Returns the beginning of `text` followed by `ending`, such that the result is within the limit. If `ending`
+    /// alone exceeds the limit, it is left out.
     pub(super) fn cut(self, text: &str, ending: &str) -> String {
         let Some(mut room) = self.max_size().checked_sub(self.size_of(ending)) else {
             return self.cut(text, "");

@@ -33,7 +33,7 @@ enum Format {
     Html,
     /// Values are escaped according to their context in a URL.
     Url,
-    /// A program reads the result, so nothing may be added to it.
+    /// The result is parsed by a program, so no note such as "and N more" may be added to it.
     Data,
 }
 
@@ -71,7 +71,7 @@ pub(super) struct Renderer<'a> {
     data: Option<TemplateData>,
     /// The route's labels. A value is `None` until it is rendered.
     route_labels: BTreeMap<String, Option<String>>,
-    /// `.RouteLabels`, once they are rendered.
+    /// The value that templates see as `.RouteLabels`. It is `None` until the route's labels are rendered.
     route_labels_value: Option<Value>,
     total_bytes: usize,
     warnings: Vec<String>,
@@ -144,7 +144,7 @@ impl<'a> Renderer<'a> {
         (!self.warnings.is_empty()).then(|| self.warnings.join("; "))
     }
 
-    /// Renders prose for a service that has no length limit.
+    /// Like `fit`, but with the default limit, for a service that specifies no length limit.
     pub(super) fn text(&mut self, text: &Text) -> String {
         self.fit(text, Limit::DEFAULT)
     }
@@ -159,8 +159,8 @@ impl<'a> Renderer<'a> {
         self.prose(text, Format::Html, limit)
     }
 
-    /// Renders prose. If it is too long, it is cut where Alertmanager cuts it and ends with "…". If the template
-    /// exceeds its budget, it is rendered with fewer alerts instead.
+    /// Renders prose. If it is too long, it is truncated as in Alertmanager, and ends with "…". If the template exceeds
+    /// its execution budget, it is rendered with fewer alerts instead.
     pub(super) fn cut(&mut self, text: &Text, limit: Limit) -> String {
         let whole = self.run(text, Format::Plain, None, limit.max_size());
         match whole {
@@ -195,7 +195,7 @@ impl<'a> Renderer<'a> {
         })
     }
 
-    /// Renders a value that has no fallback.
+    /// Renders a short value. Unlike `value`, it fails if the template is broken, instead of using the key's default.
     pub(super) fn exactly(&mut self, text: &Text) -> Result<String, RenderError> {
         self.short_value(text, Format::Data)
     }
@@ -230,8 +230,8 @@ impl<'a> Renderer<'a> {
             .unwrap_or_else(|error| self.fallback(text, format, limit, &error))
     }
 
-    /// Returns `whole` if it is within the limit, and otherwise renders the text with about as many alerts as fit. If
-    /// not even one alert fits, the text is cut. Fails if the template is broken.
+    /// Returns `whole`, the text rendered with all alerts, if it is within the limit. Otherwise renders the text with
+    /// about as many alerts as fit. If not even one alert fits, the text is truncated. Fails if the template is broken.
     fn shorten(
         &mut self,
         text: &Text,
@@ -318,7 +318,7 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    /// Runs a template with all alerts, or with only the first few.
+    /// Runs a template with all alerts or, if `only` is given, with at most that number of alerts.
     fn run(
         &mut self,
         text: &Text,
@@ -344,7 +344,8 @@ impl<'a> Renderer<'a> {
         data.value(only, reason, route_labels)
     }
 
-    /// Executes a template. The second result names a route label that has to be rendered before the template can run.
+    /// Executes a template. If the template failed because it needs a route label that isn't rendered yet, the second
+    /// result is the name of that label.
     fn execute(
         &self,
         text: &Text,
@@ -417,7 +418,8 @@ impl<'a> Renderer<'a> {
             texts.iter().map(|(name, text)| (name, text.source())),
         );
         for name in texts.keys() {
-            // This uses a stack instead of recursion, because each label may use the whole nesting depth of a template.
+            // This uses an explicit stack instead of recursion, because the template of each label may itself nest up
+            // to the maximum depth.
             let mut waiting = vec![name.clone()];
             while let Some(name) = waiting.pop() {
                 let (Some(text), Some(None)) = (texts.get(&name), self.route_labels.get(&name)) else {
@@ -450,7 +452,8 @@ impl<'a> Renderer<'a> {
     }
 }
 
-/// Appends a note to a text that says how many alerts were left out.
+/// Appends a note that says how many alerts were left out. Nothing is appended if none were, or if the text is data or
+/// a URL.
 fn and_more(mut text: String, left_out: usize, format: Format) -> String {
     let note = match (left_out, format) {
         (0, _) | (_, Format::Data | Format::Url) => return text,

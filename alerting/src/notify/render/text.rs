@@ -50,7 +50,7 @@ impl Text {
         self.source.is_empty()
     }
 
-    /// The text, if it is the same for all alerts.
+    /// Returns the text if it is a literal, or `None` if it is a template.
     pub(in crate::notify) fn literal(&self) -> Option<&str> {
         self.template.is_none().then_some(&self.source)
     }
@@ -76,7 +76,8 @@ const COUNTS: [&str; 2] = ["__allFiring", "__allResolved"];
 /// the built-in texts ask for an acknowledgement.
 pub(in crate::notify) const ACKNOWLEDGE: [&str; 2] = ["acknowledgeURL", "__askToAcknowledge"];
 
-/// The functions of notification templates, with `routeLabels`.
+/// The functions of notification templates, including those that depend on the route or the notification, such as
+/// `routeLabels`.
 pub(in crate::notify) struct RouteFunctions<'a> {
     others: NotifyFunctions,
     /// The route's labels. A value is `None` if the label isn't rendered yet.

@@ -21,9 +21,10 @@ impl Notifications {
         wanted.map(|(labels, _)| labels.clone()).collect()
     }
 
-    /// Acknowledges [firing](Notifications::firing) alerts, and returns how many have changed. Without a duration, the
-    /// shortest `acknowledgement_timeout` of each alert's routes applies. Acknowledging again with the same name and
-    /// comment changes only the expiry, so that a request can be retried.
+    /// Acknowledges [firing](Notifications::firing) alerts, and returns the number of alerts whose acknowledgement has
+    /// changed. If `duration_ms` is `None`, the shortest `acknowledgement_timeout` of each alert's routes applies.
+    /// Acknowledging an alert again with the same name and comment changes nothing unless the expiry differs, so that a
+    /// request can be retried.
     pub fn acknowledge(
         &mut self,
         alerts: &[Labels],
@@ -96,7 +97,8 @@ impl Notifications {
         self.check_waits(labels, context);
     }
 
-    /// Ends up to `max` acknowledgements that have expired. Their alerts are notified again at once.
+    /// Ends up to `max` acknowledgements that have expired. If their alerts still fire, the receivers are notified
+    /// again at once.
     pub(super) fn expire_acknowledgements(&mut self, max: usize, context: Context<'_>) {
         let due = self
             .index
@@ -163,7 +165,8 @@ impl Notifications {
         episode.map_or(0, |episode| labels.as_bytes().len() + episode.bytes())
     }
 
-    /// Starts a new episode for an alert that fires again, in which it is neither acknowledged nor escalated.
+    /// Starts a new episode for an alert that fires again. In the new episode, the alert is neither acknowledged nor
+    /// escalated.
     pub(super) fn begin_episode(&mut self, labels: &Labels, now_ms: i64) {
         let Some(last) = self.episodes.get(labels) else {
             return;

@@ -1,8 +1,8 @@
 //! Notifies whoever is on call (ALR-9).
 //!
-//! If a group's receiver has a schedule, the group has the integrations of all people. People on call are notified as
-//! usual. People off call are notified only when an alert that they already know of resolves. After an alert is
-//! acknowledged, the receiver of its escalation is treated like a person off call.
+//! If the receiver of an aggregation group has a schedule, the group has the integrations of all people. People on call
+//! are notified as usual. People off call are notified only of the resolution of alerts that they already know of.
+//! After an alert is acknowledged, the receiver of its escalation is treated like a person off call.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -110,8 +110,9 @@ impl Notifications {
             && !self.duties.positions(&id.receiver, context).contains(&position)
     }
 
-    /// Returns the positions of a group's integrations that are on call, or that may have been notified of the group's
-    /// alerts earlier.
+    /// Returns the positions of the integrations that a flush of the group has to consider: those of the person on
+    /// call, and those that may have been notified of the group's alerts earlier. If the receiver has no schedule,
+    /// returns the positions of all its integrations.
     pub(super) fn positions(&self, id: &GroupId, context: Context<'_>) -> Vec<u32> {
         let mut positions: Vec<u32> = self.duties.positions(&id.receiver, context).collect();
         if context.has_schedule(&id.receiver) {
@@ -139,8 +140,8 @@ impl Notifications {
         positions
     }
 
-    /// Returns the alerts that one integration of a schedule must not be notified of, unless it has been notified of
-    /// them before.
+    /// Returns the fingerprints of the alerts that are withheld from one integration of a schedule, unless it has
+    /// already been notified of them.
     pub(super) fn kept_from(&self, id: &GroupId, position: u32, context: Context<'_>) -> BTreeSet<u64> {
         if self.is_off_call(id, position, context) {
             let alerts = self

@@ -112,8 +112,8 @@ impl Notifications {
     }
 
     /// Updates how long each of a group's alerts has waited for an acknowledgement, and takes the escalation steps that
-    /// are due. An alert begins to wait only at a flush, because that is when the group's own receiver is notified of
-    /// it.
+    /// are due. An alert's wait starts only at a flush (`is_flush`), because that is when the group's own receiver is
+    /// notified of the alert.
     pub(super) fn escalate(&mut self, id: &GroupId, is_flush: bool, context: Context<'_>) {
         let known = self.index.members.get(id).zip(self.groups.get(id));
         let Some((members, group)) = known.filter(|_| self.has_escalations(id, context)) else {

@@ -15,8 +15,8 @@ use crate::text::cut;
 /// How long a notification may wait for its first attempt before a flush replaces it. While the tenant is near its
 /// limits, this is also how long a resolved alert is kept for a failing receiver.
 const MAX_PENDING_MS: i64 = 15 * 60_000;
-/// The maximum length, in characters, of the inhibiting alert's name that a group stores for each of its inhibited
-/// alerts.
+/// The maximum length, in characters, of the inhibiting alert's name and labels in the reason that a group stores for
+/// each inhibited alert.
 const MAX_SOURCE: usize = 200;
 const INHIBITED: &str = "inhibited by ";
 
@@ -51,8 +51,9 @@ pub(super) fn inhibited_by(source: &quorate_series::Labels) -> String {
     format!("{INHIBITED}{}", cut(&show_labels(source), MAX_SOURCE))
 }
 
-/// Returns why another notification is due if `last`, whose outcome is unknown, was in fact delivered. A notification
-/// is due if an alert that `last` reported as resolved fires again, or if any alert of `last` is resolved now.
+/// Assumes that `last`, whose outcome is unknown, was delivered, and returns why another notification would then be
+/// due. One is due if an alert that `last` reported as resolved fires again. With `send_resolved`, one is also due if
+/// any alert of `last` is resolved now.
 fn reason_in_doubt(last: &Intent, unmuted: &Unmuted, send_resolved: bool) -> Option<Reason> {
     let is_named = |print| last.firing.contains(print) || last.resolved.contains(print);
     if !last.resolved.is_disjoint(&unmuted.firing) {
@@ -86,7 +87,8 @@ impl Notifications {
         self.flush_some(usize::MAX, context, new_id);
     }
 
-    /// Flushes and escalates the groups that are due, oldest first. Stops when these groups have `max` alerts in total.
+    /// Flushes and escalates the groups that are due, oldest first. Stops as soon as the processed groups have at least
+    /// `max` alerts in total.
     pub fn flush_some(&mut self, max: usize, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
         self.follow_schedules(context);
         self.expire_acknowledgements(max, context);
@@ -129,8 +131,8 @@ impl Notifications {
     fn flush_group(&mut self, id: &GroupId, context: Context<'_>, new_id: &mut dyn FnMut() -> String) {
         let now_ms = context.now_ms;
         if !self.index.unrouted.is_empty() || self.index.bytes > self.limits.max_bytes / 2 {
-            // The tenant is near its limits. So alerts that resolved long ago are dropped, even though a receiver
-            // hasn't yet accepted the notification that reports them as resolved.
+            // The tenant is near its limits. So alerts that resolved at least `MAX_PENDING_MS` ago are dropped, even if
+            // a receiver hasn't yet accepted the notification that reports them as resolved.
             let named = self
                 .groups
                 .get(id)
@@ -360,8 +362,8 @@ impl Notifications {
         })
     }
 
-    /// Decides which notification to send to one integration. Returns `false` if the integration is busy with an
-    /// earlier notification.
+    /// Decides which notification to send to one integration. Returns `false` if the decision has to wait, because the
+    /// integration is busy with an earlier notification that has different alerts.
     fn decide(
         &mut self,
         id: &GroupId,

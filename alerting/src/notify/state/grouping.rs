@@ -1,4 +1,4 @@
-//! Adds alerts to their groups and removes them again.
+//! Adds alerts to their aggregation groups, and removes alerts from them.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -78,7 +78,7 @@ fn groups_at<'a>(routes: impl Iterator<Item = (usize, &'a Labels)>, context: Con
     targets
 }
 
-/// Returns the load of an alert in these groups, plus its load in all groups that it can be escalated to.
+/// Returns the routing `Load` of an alert in these groups, plus its load in all groups that it can be escalated to.
 pub(super) fn total_load(targets: &[Target], context: Context<'_>) -> Load {
     load_in(targets, context) + escalation_load(targets, context)
 }
@@ -207,7 +207,8 @@ impl Notifications {
     }
 
     /// Returns how much memory [`Notifications::regroup`] should be allowed to use. The result is at most
-    /// `share_bytes`, unless more is needed to route the alerts that receivers have already been notified of.
+    /// `share_bytes`, the tenant's share of the memory, unless more is needed to route the alerts that receivers have
+    /// been or are about to be notified of.
     pub fn bytes_to_route(&self, share_bytes: usize, context: Context<'_>) -> usize {
         let most_bytes = self.most_routed(context).bytes;
         if most_bytes <= share_bytes {
@@ -306,7 +307,7 @@ impl Notifications {
     }
 
     /// Adds or updates an alert. `known` is the stored alert with the same labels. If the alert fires, `continues` says
-    /// that it continues the known episode instead of starting a new one.
+    /// whether it continues the episode of `known`, rather than starting a new one.
     pub(super) fn update(
         &mut self,
         mut alert: Alert,
@@ -353,8 +354,9 @@ impl Notifications {
         }
     }
 
-    /// Puts an alert into its groups. If that would exceed the limit, the alert joins no group: a firing alert is
-    /// queued until there is room, and a resolved alert is removed.
+    /// Puts an alert into its groups. If the limit leaves no room for that, a firing alert is queued until there is
+    /// room, and a resolved alert is removed. A resolved alert is also removed if all of its groups have already
+    /// reported it.
     fn route(&mut self, alert: &Alert, context: Context<'_>) {
         if self.try_route(alert, context) {
             self.index.unrouted.remove(&alert.labels);
@@ -408,7 +410,8 @@ impl Notifications {
             .unwrap_or_default();
         let to_reserve = escalation_load(&targets, context).beyond(reserved);
         let more = more + to_reserve;
-        // If a more urgent alert is waiting, the free capacity is reserved for that alert, even if it doesn't fit yet.
+        // If a more urgent alert is waiting, the free capacity is kept for that alert, even if the capacity isn't yet
+        // enough for it.
         let first = self.index.unrouted.first();
         let is_outranked = first.is_some_and(|((severity, _), _)| *severity < rank(alert).0);
         let fits = (self.index.routed + more).is_within(self.max_routed_for(alert));

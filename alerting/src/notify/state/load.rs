@@ -10,7 +10,7 @@ use crate::notify::group::GroupId;
 
 /// The approximate memory for routing one alert to one integration. Such a combination is called a pair.
 const BYTES_PER_PAIR: usize = 512;
-/// The number of bytes in a group's key that are counted like one more pair. Keys are counted because a group holds
+/// Every this many bytes of a group's key count as the memory of one more pair. Keys are counted because a group holds
 /// several copies of its labels.
 const KEY_BYTES_PER_PAIR: usize = 128;
 
@@ -62,8 +62,8 @@ impl Load {
     }
 }
 
-/// Returns the number of a receiver's integrations, and at least 1. For a schedule, it is the number of the person with
-/// the most integrations, so that a hand-over never makes the load exceed the limit.
+/// Returns the number of a receiver's integrations, and at least 1. For a schedule, returns the largest number of
+/// integrations that any person or fallback has, so that a hand-over never makes the load exceed the limit.
 pub(super) fn pairs_per_alert(receiver: &str, context: Context<'_>) -> usize {
     if context.has_schedule(receiver) {
         return context.config.on_call.most_integrations.max(1);

@@ -62,7 +62,7 @@ impl<'a> Context<'a> {
     }
 }
 
-/// How much a tenant's notifications may hold.
+/// The limits of a tenant's `Notifications`.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// The load up to which alerts are routed.
@@ -92,7 +92,7 @@ pub struct Notifications {
     pub alerts: Rows<Labels, Arc<Alert>>,
     /// The acknowledgements and escalations of alerts.
     pub episodes: Rows<Labels, Episode>,
-    /// Groups.
+    /// The aggregation groups.
     pub groups: Rows<GroupId, Group>,
     /// Silences.
     pub silences: Silences,
@@ -102,16 +102,16 @@ pub struct Notifications {
     pub intents: Rows<String, Intent>,
     /// The alert history, by sequence number.
     pub events: Rows<u64, Event>,
-    /// How much this state may hold.
+    /// The limits of this state.
     pub limits: Limits,
     index: Index,
-    /// Who is on call. This field is kept when `index` is rebuilt, so that a change of the person on call by a new
-    /// configuration is detected as a hand-over.
+    /// Who is on call. This field is kept when `index` is rebuilt. So if a new configuration puts another person on
+    /// call, that is detected as a hand-over.
     duties: Duties,
     takeover: Takeover,
     /// The ids of intents that were opened since [`Notifications::take_opened`].
     opened: Vec<String>,
-    /// How many alerts were not routed since [`Notifications::take_not_routed`].
+    /// The number of alerts that had to wait for room since the last call of [`Notifications::take_not_routed`].
     not_routed: u64,
     /// The sum of [`Event::bytes`].
     history_bytes: usize,
@@ -120,7 +120,7 @@ pub struct Notifications {
 /// Who is on call for each schedule.
 #[derive(Clone, Debug, Default)]
 struct Duties {
-    /// The receiver of the person on call, or the fallback.
+    /// The receiver of the person on call, or the fallback, keyed by the name of the schedule.
     receivers: HashMap<String, String>,
     /// The period for which `receivers` is valid, in Unix milliseconds.
     valid_ms: std::ops::Range<i64>,
@@ -141,9 +141,9 @@ struct Takeover {
 #[derive(Clone, Debug, Default)]
 struct Index {
     members: HashMap<GroupId, Members>,
-    /// The groups by their next flush.
+    /// The groups, ordered by the time of their next flush.
     due: BTreeSet<(i64, GroupId)>,
-    /// The groups by their next escalation.
+    /// The groups, ordered by the time of their next check for escalations.
     escalations: BTreeSet<(i64, GroupId)>,
     /// The load that each alert has reserved in `routed` for its escalations. The load is reserved as soon as the alert
     /// is routed, because the limit must not prevent an escalation later.
@@ -151,7 +151,7 @@ struct Index {
     inhibitions: Inhibitions,
     /// Alerts that are in no group, because of [`Limits::max_routed`].
     unrouted: Waiting,
-    /// The acknowledgements that expire, by their expiry time.
+    /// The alerts whose acknowledgement has an expiry time, ordered by that time.
     expiries: BTreeSet<(i64, Labels)>,
     routed: Load,
     bytes: usize,
@@ -211,7 +211,8 @@ impl Notifications {
         self.index.posted
     }
 
-    /// How many alerts were left without a group since the last call.
+    /// Returns the number of alerts that had to wait for room since the last call, because routing them would have
+    /// exceeded the limit.
     pub fn take_not_routed(&mut self) -> u64 {
         std::mem::take(&mut self.not_routed)
     }

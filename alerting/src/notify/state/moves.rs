@@ -1,4 +1,4 @@
-//! Maps the positions of a configuration's integrations to their positions in the next configuration.
+//! Maps the position of each integration in an old configuration to its position in a new one.
 
 use std::collections::HashMap;
 use std::rc::Rc;
@@ -6,8 +6,8 @@ use std::rc::Rc;
 use crate::notify::config::NotifyConfig;
 use crate::notify::receivers::Integration;
 
-/// The new position of each integration, by receiver. Only receivers with an integration that has moved or was removed
-/// are listed.
+/// The new position of each integration, keyed by receiver and indexed by the old position. `None` means that the
+/// integration was removed. Only receivers with an integration that has moved or was removed are listed.
 pub(super) struct Moves<'a>(HashMap<&'a str, Rc<[Option<u32>]>>);
 
 impl<'a> Moves<'a> {

@@ -60,8 +60,9 @@ impl Notifications {
         names
     }
 
-    /// Releases an intent that was held for the previous leader and whose outcome is unknown, so that it is sent again.
-    /// With `on_doubt: drop`, the intent is dropped instead if the previous leader had begun an attempt.
+    /// Releases an intent that was claimed because the previous leader might still be sending it. Its outcome is
+    /// unknown, so it is sent again. With `on_doubt: drop`, the intent is dropped instead if the previous leader had
+    /// begun an attempt.
     pub fn release(&mut self, name: &String, context: Context<'_>) {
         let Some(intent) = self.intents.get(name) else {
             return;
@@ -154,8 +155,8 @@ impl Notifications {
         Some(notification)
     }
 
-    /// Rebuilds the alerts of an intent that an earlier leader created. Each alert is firing or resolved according to
-    /// the intent.
+    /// Rebuilds the alerts of an intent that an earlier leader created. Each alert gets the state, firing or resolved,
+    /// that the intent lists it with.
     fn recall(&self, intent: &Intent) -> Vec<Arc<Alert>> {
         let members = self
             .index

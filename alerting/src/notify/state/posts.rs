@@ -31,8 +31,8 @@ impl Notifications {
         self.update(alert, known, continues, context);
     }
 
-    /// Whether a post continues the episode of the `known` alert. This is decided by the start time, because any
-    /// earlier post may have been lost, whether it kept the alert firing or resolved it.
+    /// Whether a post continues the episode of the `known` alert. This is decided mainly by the alert's start time,
+    /// because earlier posts may have been lost, both those that kept the alert firing and those that resolved it.
     fn continues(&self, known: &Alert, starts_at_ms: i64, context: Context<'_>) -> bool {
         if !known.is_resolved(context.now_ms) {
             // An alert that began after the acknowledgement is a new episode, because nobody can have acknowledged it.

@@ -7,7 +7,7 @@ use crate::notify::alert::Alert;
 use crate::notify::group::GroupId;
 
 impl Notifications {
-    /// Resets the recorded times of past events to the current time, if they are later than `latest_ms`. Otherwise
+    /// Sets each recorded time of a past event that is later than `latest_ms` to the current time. Without this,
     /// nothing would be notified, repeated or escalated until the clock caught up. Also calls
     /// [`Notifications::regroup`].
     ///

@@ -7,8 +7,8 @@ use super::{Context, Notifications};
 use crate::notify::alert::Alert;
 
 impl Notifications {
-    /// Records that this leader has just taken over, so that for some time no rules were evaluated and no notifications
-    /// were sent. No alert of a rule is escalated until [`Notifications::rules_caught_up`] is called.
+    /// Records that this leader has just taken over, which means that for some time no rules were evaluated and no
+    /// notifications were sent. No alert of a rule is escalated until [`Notifications::rules_caught_up`] is called.
     pub fn take_over(&mut self, now_ms: i64) {
         self.takeover.at_ms = now_ms;
         self.takeover.awaits_rules = true;

@@ -4,7 +4,7 @@ use super::escalation::{A, B, CONFIG, NOTHING};
 use super::*;
 
 impl Bench {
-    /// Posts alert A as a client would. A time of 0 is left out.
+    /// Posts alert A as a client would. A time of 0 means that the client leaves it out.
     fn post(&mut self, starts_at_ms: i64, ends_at_ms: i64) {
         self.with(|state, context| state.post(alert(A, starts_at_ms, ends_at_ms), context));
     }

@@ -78,7 +78,7 @@ impl Bench {
         sent
     }
 
-    /// In how many seconds the first alert is escalated, and to whom.
+    /// Returns in how many seconds the first alert will be escalated, and to whom.
     fn next(&mut self) -> Option<(i64, String)> {
         let next = self.with(|state, context| state.statuses(context).next()?.next_escalation)?;
         Some(((next.at_ms - self.now_ms) / SECOND, next.receiver))

@@ -1,4 +1,4 @@
-//! The section `sigv4`: whose credentials sign a request to AWS.
+//! The section `sigv4`, which selects the credentials that sign a request to AWS.
 //!
 //! A node's environment and its instance metadata are never consulted, because every tenant could then act as the node.
 //! Credentials on the node are read only through `credentials_file`. Using that key needs the same permission as any
@@ -99,7 +99,8 @@ impl SigV4 {
             query_api::send(&call, sending, http, &own)
                 .await
                 .map_err(|verdict| match verdict {
-                    // This request only assumes the role and publishes nothing, so it is safe to retry.
+                    // This request only assumes the role and publishes nothing, so it is safe to retry if its response
+                    // is lost.
                     Verdict::Unknown(why) => Verdict::Later(why),
                     other => other,
                 })?;
