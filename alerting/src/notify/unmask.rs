@@ -348,8 +348,9 @@ fn restore_integrations<'a>(
             .iter()
             .map(|unit| by_looks.get(&unit.appearance()).map_or(&[][..], Vec::as_slice)),
     );
-    // A single integration that looks like a stored one at another position may just have been edited. If two or more
-    // look that way, they may have been swapped, so they can't be matched by position.
+    // If only one integration looks like a stored integration at another position, it may just have been edited, so
+    // matching by position is safe. If two or more look that way, they may have been swapped, so they can't be matched
+    // by position.
     let is_moved = |(at, alike): &(usize, &&[usize])| !alike.is_empty() && alike.binary_search(at).is_err();
     let is_in_order = masked.len() == old.len() && alike.iter().enumerate().filter(is_moved).count() < 2;
     for (at, unit) in masked.iter().enumerate() {
@@ -568,7 +569,8 @@ pub fn mask_by_name(text: &str, revision: u64) -> String {
     with_origin_of(text, write_masked(&root, &masks))
 }
 
-/// Removes the secrets from an edited configuration, so that it can be kept as a draft. Existing masks stay.
+/// Removes the secrets from an edited configuration, so that it can be kept as a draft. Existing masks stay. Returns
+/// `None` if the text can't be parsed or is too large.
 ///
 /// Each secret that was typed in is replaced by a mask that names no integration. So the configuration can't be stored
 /// until the secret is typed again.

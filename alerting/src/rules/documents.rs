@@ -16,18 +16,20 @@ pub struct RuleFile {
     pub documents: Vec<RuleDocument>,
     /// The SLOs that some of the groups were generated from.
     pub slos: Vec<Slo>,
-    /// Keys that have no effect.
+    /// Warnings, for example about keys that have no effect.
     pub warnings: Vec<Diagnostic>,
-    /// Documents that are something else, such as another manifest or tests of rules.
+    /// A note for each document that was skipped because it holds no rules that can be read, such as another kind of
+    /// manifest or rule tests.
     pub skipped: Vec<Diagnostic>,
     /// Whether this is a plain Prometheus rule file, which [`read_rules`](super::read_rules) reads in the same way.
     pub is_plain: bool,
 }
 
-/// The documents that were skipped because they hold no rules, such as other manifests or rule tests.
+/// One YAML document of a rule file, with its rule groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleDocument {
-    /// The namespace that the document names: mimirtool's key, or `NAMESPACE/NAME` of a manifest.
+    /// The namespace that the document names: the value of mimirtool's key `namespace`, or `NAMESPACE/NAME` of a
+    /// manifest.
     pub namespace: Option<String>,
     /// The document's rule groups.
     pub groups: Vec<RuleGroup>,
@@ -139,7 +141,8 @@ impl RuleFile {
                 let namespace = Some(fields.text("namespace")).filter(|name| !name.is_empty());
                 let generated = read_slos(fields.list("slos"), slos);
                 let mut groups = reader.groups(fields);
-                // The groups of SLOs come last, because an SLO may read what the other groups of its document record.
+                // The groups of SLOs come last, because an SLO may query series that the other groups of its document
+                // record.
                 groups.extend(generated);
                 self.documents.push(RuleDocument { namespace, groups });
             }

@@ -6,7 +6,7 @@ pub enum RuleError {
     /// The expression returns a range vector or a string.
     #[error("rule result is not a vector or scalar")]
     NoVector,
-    /// Several samples make the same series or alert.
+    /// Several samples of the result lead to the same series or the same alert.
     #[error("vector contains metrics with the same labelset after applying {0} labels")]
     Duplicate(&'static str),
     /// The limit of the group is exceeded.

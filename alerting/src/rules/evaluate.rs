@@ -51,7 +51,7 @@ pub struct ActiveAlert {
     pub labels: Labels,
     /// The expanded annotations.
     pub annotations: Annotations,
-    /// The value that the expression had last.
+    /// The value of the expression at the last evaluation that returned the alert's series.
     pub value: f64,
     /// Pending or firing.
     pub state: AlertState,
@@ -82,9 +82,9 @@ impl ActiveAlert {
 pub struct AlertsSize {
     /// A lower bound of the number of alerts that the rule will have.
     pub alerts: usize,
-    /// How many of these alerts have been produced so far.
+    /// The number of alerts that have been produced so far.
     pub made: usize,
-    /// The sum of their [`ActiveAlert::bytes`].
+    /// The sum of [`ActiveAlert::bytes`] over the alerts that have been produced so far.
     pub bytes: usize,
 }
 
@@ -98,7 +98,7 @@ pub struct GroupContext<'a> {
     pub external_labels: Option<&'a BTreeMap<String, String>>,
     /// The external URL of the cluster.
     pub external_url: &'a str,
-    /// The lines that were read for the series of the result.
+    /// The log lines that were read for each series of the rule's result.
     pub lines: Option<&'a LinesBySeries>,
 }
 
@@ -229,8 +229,8 @@ impl Compiled {
     }
 
     /// Turns the result of the expression at `time_ms` into samples and alerts. `before` holds the alerts of the
-    /// previous evaluation. After an error, the caller keeps those alerts, unless the error is that the group's `limit`
-    /// was exceeded.
+    /// previous evaluation. After an error, the caller keeps the previous alerts. The exception is an exceeded `limit`
+    /// of the group, after which the caller drops them.
     pub fn evaluate(
         &self,
         time_ms: i64,

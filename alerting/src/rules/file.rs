@@ -19,7 +19,8 @@ pub(super) const VARIABLES: [&str; 4] = ["$labels", "$externalLabels", "$externa
 /// about 10 MB.
 pub const MAX_RULE_BYTES: usize = 16 << 20;
 
-/// The group keys of Thanos and Mimir that Quorate ignores, each with a description of what Quorate does instead.
+/// The group keys of other rulers, such as Thanos and Mimir, that Quorate ignores. Each key has a description of what
+/// Quorate does instead.
 const KEYS_OF_OTHER_RULERS: [(&str, &str); 4] = [
     (
         "partial_response_strategy",
@@ -168,9 +169,9 @@ impl<'a> Reader<'a> {
         }
         self.end(file);
         // Choose the language for groups that are valid in both languages. Only groups without a stated language
-        // influence the choice: it is LogQL if at least one of them is clearly LogQL and none is clearly PromQL. So a
-        // file that is valid PromQL throughout stays PromQL. An exported PromQL group also stays PromQL if it is next
-        // to groups that state LogQL.
+        // influence the choice. The choice is LogQL if at least one of these groups is clearly LogQL and none is
+        // clearly PromQL. So a file that is valid PromQL throughout stays PromQL. An exported PromQL group also stays
+        // PromQL if it is next to groups that state LogQL.
         let unstated = drafts.iter().filter(|draft| draft.stated.is_none());
         let usual = unstated
             .filter_map(GroupDraft::detected)
@@ -332,7 +333,7 @@ fn read_rule<'n>(node: &'n Node, number: usize, reader: &Reader<'n>) -> RuleDraf
     }
 }
 
-/// Checks the fields of a rule against each other.
+/// Checks a rule's fields, label names and templates, but not its expression. Returns a message for each error.
 pub(super) fn errors_of(rule: &Rule, language: Language) -> Vec<String> {
     let mut wrong = Vec::new();
     if rule.kind == RuleKind::Recording && !rule.name.is_empty() {

@@ -13,7 +13,7 @@ use super::lines::AlertLine;
 use crate::function_error::FunctionError;
 use crate::text;
 
-/// The fields of a sample that `query` found.
+/// The fields of a sample in the result of `query`.
 const SAMPLE: &[&str] = &["Labels", "Value"];
 
 /// How many steps of a template's budget each call of `query` or `lines` costs. A query's result is charged separately,

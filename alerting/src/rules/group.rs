@@ -21,7 +21,7 @@ pub struct RuleGroup {
     pub query_offset_ms: Option<i64>,
     /// The maximum number of series or alerts that one rule may produce. 0 means no limit.
     pub limit: u64,
-    /// Labels of every rule.
+    /// The labels that are added to every rule of the group.
     pub labels: BTreeMap<String, String>,
     /// The rules in order.
     pub rules: Vec<Rule>,

@@ -82,7 +82,8 @@ pub(super) struct Validity {
     logql: AsLogQl,
     /// Whether a `|` follows a selector, as in a pipeline.
     has_pipe: bool,
-    /// Whether the expression has selectors, none of which names a metric.
+    /// Whether the expression has braces and no `__name__`. If the expression is also valid LogQL, this means that none
+    /// of its selectors names a metric.
     is_nameless: bool,
 }
 

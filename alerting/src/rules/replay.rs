@@ -1,4 +1,4 @@
-//! Replays an alerting rule over a period in the past, tick by tick.
+//! Replays an alerting rule over a period in the past, one evaluation (tick) after the other.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -20,7 +20,7 @@ pub struct ActivePeriod {
     pub ended_at_ms: Option<i64>,
 }
 
-/// The alerts of a rule between two ticks.
+/// The state of a replay: the rule, and its active alerts after the last tick.
 #[derive(Debug)]
 pub struct Replay {
     compiled: Compiled,
@@ -42,8 +42,8 @@ impl Replay {
         }
     }
 
-    /// Takes the result of the expression at the next tick. Returns the periods that end, and why the evaluation failed
-    /// if it did.
+    /// Advances the replay by one tick, at which the expression has the result `result`. Returns the periods that end
+    /// at this tick, and the error if the evaluation failed.
     pub fn tick(
         &mut self,
         tick_ms: i64,
@@ -91,7 +91,7 @@ pub fn sees_the_range(expr: &str) -> bool {
         .any(|call| text.contains(call))
 }
 
-/// Whether an expression names a series that alert rules write.
+/// Whether an expression selects `ALERTS` or `ALERTS_FOR_STATE`, the series that alerting rules write.
 pub fn reads_alerts(expr: &str) -> bool {
     let selects = |selector: &[Matcher], series: &str| {
         let mut names = selector

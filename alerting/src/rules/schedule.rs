@@ -1,7 +1,8 @@
 //! When a group is evaluated: at the multiples of its interval, offset by a hash of its name, so that not all groups
 //! are due at once.
 
-/// Offsets are whole seconds, because groups that are due in the same second share their reads, writes and commits.
+/// The granularity of offsets. Offsets are whole seconds, so that groups that are due in the same second can share
+/// their reads, writes and commits.
 const STEP_MS: u64 = 1_000;
 
 /// The offset of a group's evaluations within its interval. `name` should be unique in the cluster.
@@ -15,7 +16,7 @@ pub fn offset_ms(name: &str, interval_ms: i64) -> i64 {
     i64::try_from(hash % interval / STEP_MS * STEP_MS).unwrap_or_default()
 }
 
-/// The first tick after `after_ms`.
+/// Returns the first evaluation time (tick) after `after_ms`.
 pub fn next_tick(after_ms: i64, interval_ms: i64, offset_ms: i64) -> i64 {
     let interval_ms = interval_ms.max(1);
     let since = after_ms - offset_ms;

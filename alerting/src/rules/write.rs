@@ -27,7 +27,7 @@ fn write_file(groups: &[RuleGroup], style: Style) -> String {
     out
 }
 
-/// Writes the group with this indentation, as an item of a list.
+/// Writes a single group as a YAML mapping, with each line indented by `indent` spaces.
 pub fn write_rule_group(group: &RuleGroup, indent: usize) -> String {
     write_group(group, indent, on_one_line)
 }

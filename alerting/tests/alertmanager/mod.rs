@@ -85,8 +85,8 @@ fn notified(seed: u64) -> String {
     notified
 }
 
-/// Summarises a webhook's message: second, receiver, the alerts in order (`+` fires, `-` is resolved), and a hash of
-/// the rest without times and links.
+/// Summarises a webhook's message as one line. The line has the second, the receiver, the alerts in order (`+` if
+/// firing, `-` if resolved), and a hash of the other fields except times and links.
 fn line(second: i64, message: &Value) -> String {
     let mut line = format!("{second:02} {}", message["receiver"].as_str().unwrap());
     let keys = [

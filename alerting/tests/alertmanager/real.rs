@@ -1,4 +1,4 @@
-//! Plays a scenario to a real Alertmanager, in real time.
+//! Runs a scenario against a real Alertmanager, in real time.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -11,7 +11,7 @@ fn large(doublings: u32) -> String {
     format!(r#"{{{{$x := "a"}}}}{{{{range {doublings}}}}}{{{{$x = print $x $x}}}}{{{{end}}}}"#)
 }
 
-/// Runs on half of the stack that threads have by default.
+/// Runs `work` on a thread whose stack has half of the default size.
 fn on_small_stack(work: impl FnOnce() + Send + 'static) {
     let thread = std::thread::Builder::new().stack_size(1 << 20).spawn(work);
     thread.unwrap().join().unwrap();
@@ -107,7 +107,7 @@ fn bytes_end_whatever_makes_them() {
             assert!(error.is_over_budget());
         }
     }
-    // Only values that are still alive count against the budget.
+    // Only values that are still referenced count against the memory budget.
     let source = large(10) + "{{range 1000}}{{$y := print $x .}}{{end}}done";
     assert_eq!(text(&source, &Value::Nil, bounds).unwrap(), "done");
 }

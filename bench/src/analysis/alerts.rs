@@ -10,13 +10,13 @@ pub(super) const FOR_S: i64 = 15 * MINUTE_S;
 /// Alerts that are less than this far apart count as one alert.
 const SAME_ALERT_S: i64 = HOUR_S;
 
-/// What a rule achieved on some series.
+/// The detection results of a rule on some series.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Count {
     pub(super) windows: usize,
-    /// Windows in which an alert was firing.
+    /// The number of anomaly windows in which an alert was firing.
     pub(super) found: usize,
-    /// Alerts that were never firing in a window.
+    /// The number of alerts that fired only outside of the anomaly windows.
     pub(super) false_alerts: usize,
     /// How long alerts were firing outside of the windows. This figure exposes a rule that has few false alerts only
     /// because its alerts never end.
@@ -24,8 +24,8 @@ pub(super) struct Count {
     pub(super) evaluated_s: i64,
 }
 
-/// Returns the evaluation times at which an alert fires. As in Prometheus, the expression must have held at every
-/// evaluation for at least `for_s` seconds.
+/// Returns the evaluation times at which an alert fires. `held` has the times at which the expression held. As in
+/// Prometheus, the expression must have held at every evaluation for at least `for_s` seconds.
 pub(super) fn firing(held: impl IntoIterator<Item = i64>, step_s: i64, for_s: i64) -> Vec<i64> {
     let mut active_at_s = 0;
     let mut previous_s = None;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{DAY_MS, DEFAULT_WINDOW_MS, HOUR_MS, MINUTE_MS};
 
-/// The shortest range that any condition may have. It can't be shorter, because `rate` needs a few samples.
+/// The shortest range that any condition may have. A shorter range wouldn't work, because `rate` needs a few samples.
 pub(super) const SHORTEST_MS: i64 = 5 * MINUTE_MS;
 
 /// An SLO whose window is at least this long uses the workbook's ranges unchanged.

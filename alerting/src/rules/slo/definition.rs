@@ -144,7 +144,7 @@ fn parse_target(text: &str) -> Result<f64, ValueError> {
     }
 }
 
-/// The labels of an alert, or `None` if it is turned off.
+/// Reads the key `page` or `ticket`. Returns the labels of that alert, or `None` if the alert is turned off.
 fn read_alert(fields: &mut Fields<'_>, key: &str) -> Option<Texts> {
     let is_flag = matches!(&fields.node.value, Value::Mapping(entries)
         if entries.iter().any(|(name, value)| name.name == key && value.text().is_some()));

@@ -64,7 +64,8 @@ impl Events {
         expr.is_some_and(|expr| expr.calls(|function| function.name == "increase"))
     }
 
-    /// Returns an expression for the events in a range. The caller still has to sum it by the labels `by`.
+    /// Returns an expression for the events in a range. The caller still has to sum the expression by the labels in
+    /// `by`.
     pub(super) fn summands(&self, range_ms: i64, by: &[String]) -> Result<String, QueryError> {
         let expr = match self {
             Events::Counter(selector) => {

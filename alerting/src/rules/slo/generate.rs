@@ -37,19 +37,19 @@ pub(super) struct Definition {
     pub(super) window_ms: i64,
     pub(super) conditions: Conditions,
     pub(super) counted: Counted,
-    /// For each range of the conditions, the rates of the counted events.
+    /// The expression for the rate of the events that `counted` names, keyed by each range of the conditions.
     pub(super) part: BTreeMap<i64, String>,
-    /// For each range of the conditions, the rates of all events.
+    /// The expression for the rate of all events, keyed by each range of the conditions.
     pub(super) total: BTreeMap<i64, String>,
     pub(super) by: Vec<String>,
     pub(super) labels: Texts,
     pub(super) annotations: Texts,
-    /// The labels of each alert, unless it is turned off.
+    /// The labels of the page alert, or `None` if it is turned off. `ticket` holds the same for the ticket alert.
     pub(super) page: Option<Texts>,
     pub(super) ticket: Option<Texts>,
 }
 
-/// What differs between the two alerts.
+/// The texts that differ between the page alert and the ticket alert.
 struct Urgency {
     kind: &'static str,
     severity: &'static str,
@@ -164,7 +164,8 @@ impl Definition {
     }
 
     /// Returns an expression that reads a recorded series with only the labels of `by`. The expression aggregates,
-    /// because right after a change of `labels` each series exists twice, with the old and the new labels.
+    /// because right after the SLO's `labels` have changed, each series exists twice: with the old and with the new
+    /// labels.
     fn read(&self, metric: &str) -> String {
         self.aggregate("max", &self.selector(metric))
     }

@@ -44,7 +44,8 @@ pub struct Slo {
     pub groups: Vec<String>,
 }
 
-/// Returns a warning if the window of any SLO is longer than the retention. `slos` are pairs of an id and a window.
+/// Returns a warning if the window of any SLO is longer than the retention. Each item of `slos` is the id of an SLO and
+/// its window in milliseconds.
 pub fn retention_warning<'a>(
     slos: impl IntoIterator<Item = (&'a str, i64)>,
     retention_ms: i64,
@@ -78,7 +79,7 @@ pub(super) struct SloReader<'a> {
     diagnostics: &'a Diagnostics,
     reading: Reading,
     ids: BTreeSet<String>,
-    /// The size of the rules that were generated so far. It is tracked because a short file can generate very many
+    /// The size of the rules that were generated so far. It is limited, because a short file can generate very many
     /// rules.
     bytes: usize,
     pub(super) slos: Vec<Slo>,

@@ -17,7 +17,7 @@ pub const SEVERITY: &str = "sloth_severity";
 
 /// The target, as a share.
 pub const OBJECTIVE: &str = "slo:objective:ratio";
-/// The length of the window.
+/// The length of the SLO's window, in days.
 pub const DAYS: &str = "slo:time_period:days";
 /// The error ratio of the last five minutes, divided by the ratio that the target allows.
 pub const CURRENT_BURN_RATE: &str = "slo:current_burn_rate:ratio";

@@ -1,9 +1,9 @@
 //! Faults whose cause shows only in the logs. Metrics show which service fails or is slow, but not why.
 //!
-//! The faults were written by a language model. The faults that count for the result were written before the code that
-//! ranks patterns, and must not be used to tune that code.
+//! The faults were written by a language model. The faults in `JUDGED` count for the result. They were written before
+//! the code that ranks log patterns, and must not be used to tune that code.
 
-/// When the culprit logs the cause.
+/// When the culprit, the service that has the fault, logs the cause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Logged {
     /// When the fault begins.
@@ -32,7 +32,7 @@ pub(super) struct Cause {
     pub(super) level: &'static str,
     /// Each `#` becomes a random number.
     pub(super) message: &'static str,
-    /// Words of the message that a pattern must have to count as found.
+    /// The words of the message that a reported log pattern must contain for the cause to count as found.
     pub(super) words: &'static str,
 }
 

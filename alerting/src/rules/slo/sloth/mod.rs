@@ -39,7 +39,8 @@ impl Objective {
     }
 }
 
-/// The queries by range: one for each range that the alerts use, and one for the SLO's window.
+/// The rendered queries, keyed by their range in milliseconds. There is one for each range that the alerts use, and one
+/// for the SLO's window.
 type Queries = BTreeMap<i64, String>;
 
 /// How an SLO measures failures: by queries for the failed events and for all events, or by a query for their ratio.
@@ -55,8 +56,8 @@ struct Alert {
 }
 
 impl SloReader<'_> {
-    /// Renders the query `text` for each range that an SLO with this window uses. Errors are reported at `node`, and
-    /// name `key`.
+    /// Renders the query `text` for each range that an SLO with this window uses. An error is reported at `node`, with
+    /// `key` in its message, and the result is then `None`.
     fn queries(&self, node: &Node, key: &str, text: &str, window_ms: i64) -> Option<Queries> {
         let write = || -> Result<Queries, QueryError> {
             let query = Query::parse(text)?;

@@ -59,7 +59,8 @@ pub(super) struct Chain<'a> {
 }
 
 impl<'a> Chain<'a> {
-    /// Returns this chain, extended or replaced by the one in `fields`.
+    /// Returns this chain with the plugins in `fields` appended. With `overridePrevious`, they replace this chain's
+    /// plugins and the default steps instead.
     pub(super) fn extended(&self, mut fields: Fields<'a>, reader: &mut SloReader<'_>) -> Chain<'a> {
         let mut chain = self.clone();
         let items = fields.list("chain");

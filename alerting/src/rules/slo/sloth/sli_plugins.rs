@@ -32,7 +32,8 @@ impl Selection<'_> {
         value.filter(|value| !value.is_empty())
     }
 
-    /// Adds a matcher with the value of an option. As in Sloth, the user has escaped that value.
+    /// Adds a matcher with the value of a required option. As in Sloth, the value is not escaped here, so the user has
+    /// to escape it.
     fn require(&mut self, label_and_operator: &str, option: &'static str) -> Result<(), PluginError> {
         let value = self.option(option).ok_or(PluginError::Missing(option))?;
         self.matchers.push(format!("{label_and_operator}\"{value}\""));
@@ -71,7 +72,8 @@ impl Selection<'_> {
         format!("({part} / ({all} > 0)) or on() vector(0)")
     }
 
-    /// The rates of the events within the option `bucket`, and of all events.
+    /// Returns the queries for the rate of the events that took no longer than the option `bucket`, and for the rate of
+    /// all events.
     fn fast_and_all(&self, histogram: &str) -> Result<(String, String), PluginError> {
         let bucket = self.option("bucket").ok_or(PluginError::Missing("bucket"))?;
         if bucket.parse::<f64>().is_err() {
@@ -81,7 +83,7 @@ impl Selection<'_> {
         Ok((fast, self.rate(&format!("{histogram}_count"), "")))
     }
 
-    /// The share of slow events, and 0 without events.
+    /// Returns the query for the share of slow events. The query gives 0 if there are no events.
     fn slow_or_zero(&self, histogram: &str) -> Result<String, PluginError> {
         let (fast, all) = self.fast_and_all(histogram)?;
         Ok(format!("1 - (({fast} / ({all} > 0)) or on() vector(1))"))

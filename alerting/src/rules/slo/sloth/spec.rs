@@ -173,7 +173,7 @@ fn read_indicator(
     indicator
 }
 
-/// The page and the ticket, unless they are disabled.
+/// Reads the page alert and the ticket alert. A disabled alert is `None`.
 fn read_alerts(mut fields: Fields<'_>, dialect: &Dialect, reader: &mut SloReader<'_>) -> [Option<Alert>; 2] {
     let name = fields.text("name");
     let labels = fields.map("labels");
