@@ -32,11 +32,11 @@ pub struct Measured {
     pub size_bytes: f64,
     /// How long the first backup took.
     pub backup_seconds: f64,
-    /// How far resident memory rose above its level at rest during the backup.
+    /// How far the resident memory rose during the backup, compared with the idle node.
     pub backup_extra_bytes: u64,
-    /// The writes before the backup.
+    /// The latencies of writes before the backup.
     pub writes_before: WriteTimes,
-    /// The writes during the backup.
+    /// The latencies of writes during the backup.
     pub writes_during: WriteTimes,
     /// How long the restore took, from the start of an empty node until it was ready.
     pub restore_seconds: f64,
@@ -80,7 +80,7 @@ impl fmt::Display for WriteTimes {
     }
 }
 
-/// Writes at a steady rate while `work` runs.
+/// Writes at a steady rate while `work` runs, and returns the latencies of the writes.
 pub(crate) fn time_writes_during(node: &Node, work: impl FnOnce() -> Result<()>) -> Result<WriteTimes> {
     let is_done = AtomicBool::new(false);
     let url = format!("http://{}/api/v1/write", node.http);
@@ -126,7 +126,7 @@ fn create_store(directory: &Path) -> Result<()> {
     )?)
 }
 
-/// Starts a cluster of one node. `store_flag` names the store in `directory`.
+/// Starts a cluster of one node, and passes it the store in `directory` with the flag `store_flag`.
 fn start(node: &Node, directory: &Path, store_flag: &str) -> Result<Process> {
     let fixed = [
         "--node-id=1",
@@ -179,8 +179,8 @@ pub fn measure_hours(program: &Path, directory: &Path, hours: u32) -> Result<Vec
         .collect())
 }
 
-/// Measures a backup of about `bytes`. `program` is `quorate`. The nodes keep their data in `directory`, and the
-/// backups go to `store`. Both must be empty.
+/// Measures a backup of about `bytes`, and its restore. `program` is the path of `quorate`. The nodes keep their data
+/// in `directory`, and the backups go to `store`. Both directories must be empty.
 pub fn measure(program: &Path, directory: &Path, store: &Path, bytes: u64) -> Result<Measured> {
     ensure!(bytes >= 1_000_000, "the size must be at least 1 MB");
     create_store(store)?;

@@ -35,7 +35,7 @@ pub enum Targets {
     EachPod,
 }
 
-/// The parameters of a history. Equal parameters produce equal samples.
+/// The parameters of the generated samples. Equal parameters produce equal samples.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Churn {
     /// The number of pods that are alive at any time.
@@ -88,7 +88,8 @@ enum Values {
     Errors,
 }
 
-/// A series that every pod has. Its labels are encoded in pieces, and the pod's own labels are inserted between them.
+/// A series that every pod has. Its labels are encoded in pieces, and the pod's own labels are inserted after each
+/// piece.
 #[derive(Debug)]
 struct Shape {
     before_instance: Vec<u8>,
@@ -98,7 +99,8 @@ struct Shape {
 
 #[derive(Debug)]
 struct Pod {
-    /// How many earlier pods have occupied this pod's slot.
+    /// How many earlier pods have occupied this pod's slot. A slot is a position in `Player::pods`, which a new pod
+    /// takes over from the pod that it replaces.
     generation: u32,
     errors_per_scrape: u64,
     labels: Vec<Vec<u8>>,
@@ -112,7 +114,8 @@ impl Churn {
         self.end_ms - i64::from(self.scrapes - 1 - scrape) * self.interval_ms
     }
 
-    /// Returns by how many scrapes the lifetimes of the pods in this slot are shifted forward.
+    /// Returns how many scrapes of its life the first pod in this slot has already had at the start. This staggers the
+    /// replacement of pods.
     fn lead(&self, slot: usize) -> u32 {
         match self.targets {
             Targets::One => 0,
@@ -187,7 +190,7 @@ impl Player {
 }
 
 impl Refusals {
-    /// Counts the retries or the refusal of a request. Returns any other error.
+    /// Counts the retries or the refusal of a request. An error that isn't a refusal is returned.
     fn count(&mut self, answer: Result<u32>) -> Result<()> {
         match answer {
             Ok(retries) => self.retries += u64::from(retries),

@@ -10,7 +10,7 @@ use crate::tenant::Tenant;
 /// The values of N for which the top-N hit rate is computed.
 const TOPS: [usize; 3] = [1, 3, 5];
 const MIN_IN_FIRST_THREE: f64 = 0.75;
-/// The number of result lines to ask for, which is enough to cover five services.
+/// The number of result lines that a diagnosis is asked for. It is enough to cover five services.
 const LIMIT: &str = "20";
 
 #[derive(Debug, Default, Deserialize)]
@@ -157,7 +157,7 @@ pub(super) fn rank_or_none(rank: Option<usize>) -> String {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Trial {
     pub(super) ranks: Ranks,
-    /// The series of the tenant, and how many of them are the culprit's.
+    /// The number of the tenant's series. `culprit_series` is the number of those that belong to the culprit.
     pub(super) series: usize,
     pub(super) culprit_series: usize,
 }
@@ -172,7 +172,8 @@ impl Trial {
     }
 }
 
-/// The share of trials with the culprit among the first `top`.
+/// Returns the share of trials in which the culprit's rank is at most `top`. `rank` selects which of the `Ranks` is
+/// used.
 pub(super) fn share(trials: &[Trial], top: usize, rank: fn(&Ranks) -> Option<usize>) -> f64 {
     let is_hit = |trial: &&Trial| rank(&trial.ranks).is_some_and(|rank| rank <= top);
     trials.iter().filter(is_hit).count() as f64 / trials.len() as f64

@@ -14,7 +14,7 @@ const TOLERANCE: f64 = 1e-9;
 pub(crate) enum Answer {
     /// The query failed, with this error type and message.
     Refused(String, String),
-    /// The values by label set (as JSON text) and by time. A scalar has no labels.
+    /// The values, keyed by label set (as JSON text) and then by time. A scalar has no labels.
     Values(BTreeMap<String, BTreeMap<i64, f64>>),
 }
 
@@ -43,7 +43,8 @@ impl Answer {
                         Value::Array(samples) => samples.iter().map(sample).collect::<Result<_>>()?,
                         _ => BTreeMap::from([sample(&series["value"])?]),
                     };
-                    // Keys of JSON objects are sorted when parsed.
+                    // The text is the same for equal label sets, because the keys of JSON objects are sorted when they
+                    // are parsed.
                     let mut name = series["metric"].to_string();
                     // Make the name unique, so that a second series with the same labels doesn't replace the first.
                     while values.contains_key(&name) {
@@ -87,7 +88,8 @@ fn sample(pair: &Value) -> Result<(i64, f64)> {
     Ok(((time * 1000.0).round() as i64, value.parse()?))
 }
 
-/// How `ours` differs from `theirs`; `None` if it doesn't.
+/// Describes how `ours` differs from `theirs`, or returns `None` if they are the same. With `values_only`, labels are
+/// ignored.
 pub(crate) fn difference(ours: &Answer, theirs: &Answer, values_only: bool) -> Option<String> {
     match (ours, theirs) {
         (Answer::Refused(ours, text), Answer::Refused(theirs, other)) => {

@@ -8,11 +8,11 @@ use crate::wire;
 
 /// The time between two samples, in milliseconds.
 pub(super) const INTERVAL_MS: i64 = 15_000;
-/// Samples of a series without gaps.
+/// The number of samples of a series without gaps.
 pub(super) const SAMPLES: usize = 240;
 /// The stale marker, which Prometheus writes to end a series when its target goes away.
 const STALE: u64 = 0x7ff0_0000_0000_0002;
-/// Counters start at this value and are reset once, to half of it, so that no extrapolation reaches zero.
+/// Counters start at this value and are reset at most once, to half of it, so that no extrapolation reaches zero.
 const COUNTER_START: f64 = 2_097_152.0;
 /// Upper bounds of the classic histogram.
 const BOUNDS: [&str; 6] = ["0.1", "0.5", "1", "2.5", "10", "+Inf"];

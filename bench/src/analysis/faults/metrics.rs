@@ -20,7 +20,7 @@ type Key = (&'static str, String);
 pub(super) struct Metrics {
     /// A name that ends in `_total` is a counter, and any other a gauge.
     numbers: Shared<BTreeMap<Key, f64>>,
-    /// The cumulative buckets and the sum.
+    /// The cumulative buckets and the sum of each histogram.
     histograms: Shared<BTreeMap<Key, ([u64; BOUNDS.len()], f64)>>,
     /// This field and the next are `/proc` files that stay open, so that a process without free file descriptors can
     /// still measure itself.

@@ -1,4 +1,4 @@
-//! One running copy of the shop, with its visitors.
+//! One running copy of the shop, the simulated system of services into which faults are injected, with its visitors.
 
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
@@ -78,7 +78,8 @@ impl Shop {
         self.command(service, name.get_name())
     }
 
-    /// Sends a service the name of a switch or of a cause, on its standard input.
+    /// Turns on a fault in a service, by writing the name of a `Switch` or of a `Cause` to the service's standard
+    /// input.
     pub(super) fn command(&mut self, service: &str, name: &str) -> Result<()> {
         let input = self
             .process(service)?

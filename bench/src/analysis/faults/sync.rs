@@ -1,4 +1,4 @@
-//! What the threads of a service share.
+//! The synchronisation primitives that the threads of a service use.
 
 use std::io::{Error, Result};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};

@@ -77,8 +77,8 @@ impl<'a> Member<'a> {
         Ok(began.elapsed().as_secs_f64() * 1e3)
     }
 
-    /// Restarts the node and runs `ask`. Returns its result, its duration in seconds, and the requests that it caused
-    /// to the store.
+    /// Restarts the node and runs `ask`. Returns the result of `ask`, its duration in seconds, and the requests that
+    /// the node made to the store meanwhile.
     pub(super) fn cold<T>(
         &mut self,
         store: &Store,
@@ -118,13 +118,14 @@ impl<'a> Member<'a> {
         Ok(of_index.map(|file| file.size as u64).sum())
     }
 
-    /// The sum of a metric of the archive over the groups of `samples`, `spans` or `lines`.
+    /// Returns the sum of one of the archive's metrics over all groups of `signal`, which is `samples`, `spans` or
+    /// `lines`.
     pub(super) fn of_signal(&self, metric: &str, signal: &str) -> Result<f64> {
         self.running()?
             .figure_with(metric, &format!("signal=\"{signal}\""))
     }
 
-    /// The number of days or blocks that the archive has of a signal.
+    /// Returns the number of archived items (days or blocks) of a signal.
     pub(super) fn archived_items(&self, signal: &str) -> Result<Option<f64>> {
         let status: serde_json::Value = serde_json::from_slice(&self.node.run("archive status --json")?)?;
         let mut signals = status["signals"].as_array().into_iter().flatten();

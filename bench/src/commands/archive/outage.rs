@@ -17,10 +17,10 @@ use crate::tenant::Tenant;
 use crate::wire::{encode_labels, put_series};
 
 const INTERVAL: Duration = Duration::from_millis(100);
-/// Enough targets for every shard to get some.
+/// The number of targets in each write. It is enough for every shard to get some.
 const TARGETS: u32 = 100;
 
-/// The requests of one kind.
+/// The outcomes of the requests of one kind: writes or queries.
 #[derive(Default)]
 struct Attempts {
     count: usize,
@@ -56,7 +56,7 @@ pub(super) fn measure(
     let expected_recent = ask(recent)?;
     let expected_old = ask(old)?;
     member.restart()?;
-    // The restart has closed the connections of the first client.
+    // A new client is needed, because the restart has closed the connections of the first one.
     let client = Tenant::new("default", member.running()?.targets.clone());
     let ask = |question: &Question| Answer::parse(&client.ask("GET", &question.path, "")?);
     let config = ureq::Agent::config_builder().timeout_global(Some(REQUEST_TIMEOUT));

@@ -14,13 +14,13 @@ const METHODS: [&str; 5] = ["GET", "HEAD", "PUT", "POST", "DELETE"];
 const RANGE: &[u8] = b"\r\nrange:";
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// What has passed the proxy.
+/// The traffic that has passed through the proxy.
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     pub(super) requests: u64,
-    /// The bytes of the responses to GET, with their headers, by the path of the request.
+    /// The bytes of the responses to GET, with their headers, keyed by the path of the request.
     pub(super) read_by_path: BTreeMap<String, u64>,
-    /// The paths of which a range was requested.
+    /// The paths that were requested with a `Range` header.
     pub(super) ranged_paths: BTreeSet<String>,
 }
 

@@ -75,8 +75,9 @@ impl Report {
         self.problems.extend(step.err().map(|error| format!("{error:#}")));
     }
 
-    /// Compares two sets of answers to the same queries. It is also reported as a problem if a query was refused
-    /// before, or if all answers are empty, because equal answers would then prove nothing.
+    /// Compares two sets of answers to the same queries, and reports each difference as a problem. It is also a problem
+    /// if a query in `before` was refused, or if all answers in `before` are empty, because equal answers would then
+    /// prove nothing.
     pub(super) fn compare(&mut self, what: &str, before: &[Named], after: &[Named]) {
         let mut same = 0;
         for ((name, before), (_, after)) in before.iter().zip(after) {

@@ -144,7 +144,7 @@ fn start(args: &Args, product: Product, directory: TempDir) -> Result<Server> {
         if product == Product::Prometheus {
             command.arg("--web.enable-admin-api");
         }
-        // All products must hold the same samples.
+        // Quorate's own metrics are turned off, because all products must hold the same samples.
         if is_quorate(product) {
             command.env("QUORATE_OWN_METRICS_INTERVAL", "0");
         }

@@ -1,4 +1,4 @@
-//! What a new server uses while it gets no requests.
+//! The CPU and memory that a new server uses while it gets no requests.
 
 use std::time::{Duration, Instant};
 
@@ -27,7 +27,7 @@ struct Idle {
     busiest_cpu_percent: f64,
     /// The CPU use of all processes together.
     total_cpu_percent: f64,
-    /// The mean over the product's processes.
+    /// The mean anonymous memory of the product's processes.
     anonymous_memory_bytes: u64,
     program_bytes: u64,
 }

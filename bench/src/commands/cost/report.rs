@@ -3,7 +3,7 @@
 use crate::servers::Product;
 use crate::table;
 
-/// What was measured of one product in one run.
+/// The figures that were measured for one product in one run.
 pub(crate) trait Figures: Sized {
     /// Returns the name of the product's row.
     fn product(&self) -> &str;
@@ -121,7 +121,7 @@ fn render<F: Figures>(rows: &[Vec<(&F, Option<&F>)>]) -> String {
     table::render(&lines)
 }
 
-/// The least value, the median and the greatest value.
+/// Returns the minimum, the median and the maximum, or `None` if there are no values.
 fn spread(mut values: Vec<f64>) -> Option<[f64; 3]> {
     values.sort_by(f64::total_cmp);
     let least = *values.first()?;

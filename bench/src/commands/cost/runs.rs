@@ -16,8 +16,8 @@ pub(crate) struct Runs {
 }
 
 impl Runs {
-    /// Makes and prints all runs. `measure` gets the subjects that run at the same time. If it fails, the other
-    /// measurements are still made and shown, and the error is returned at the end.
+    /// Performs and prints all runs. `measure` gets the subjects that run at the same time. If it fails, the other
+    /// measurements are still made and shown, and an error is returned at the end.
     pub(crate) fn repeat<S, F: Figures>(
         &self,
         subjects: &[S],

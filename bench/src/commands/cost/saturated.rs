@@ -32,11 +32,11 @@ struct Cost {
     samples_per_second: f64,
     p50_ms: f64,
     p99_ms: f64,
-    /// The 99th percentile of the latency at half of `samples_per_second`.
+    /// The 99th percentile of the latency while the load is sent at half of `samples_per_second`.
     p99_at_half_ms: Option<f64>,
     memory: Memory,
-    /// The memory per active series. It is based on a process's anonymous memory at the end, minus that of an empty
-    /// process.
+    /// The memory per active series. It is the anonymous memory of a process at the end of the load, minus its memory
+    /// before the load, divided by the number of series.
     memory_bytes_per_series: f64,
     /// Bytes written to disk for each copy of a sample, logs included.
     written_bytes_per_sample: f64,

@@ -99,7 +99,8 @@ impl Targets {
         })
     }
 
-    /// Returns when all targets are up and have been scraped [`WARM_UP_SCRAPES`] times, or once if the run is quick.
+    /// Waits until all targets are up and have been scraped [`WARM_UP_SCRAPES`] times. In a quick run, one scrape is
+    /// enough.
     pub(crate) fn await_scrapes(&self, args: &Args, server: &Server, begun: Instant) -> Result<()> {
         let scrapes = if args.quick { 1 } else { WARM_UP_SCRAPES };
         let window = ALL_UP.as_secs();
@@ -169,8 +170,8 @@ fn measure(args: &Args, targets: &Targets, products: &[Product]) -> Result<Vec<U
 fn warm_up(args: &Args, server: &Server, targets: &Targets) -> Result<()> {
     let mut begun = server.started;
     if is_quorate(server.product) {
-        // A target moves with the leader of its shard. Wait for the leaders to settle, so that no node gets new targets
-        // during the measurement.
+        // A target is scraped by the leader of its shard, and so moves with that leader. Wait for the leaders to
+        // settle, so that no node gets new targets during the measurement.
         server.await_leaders()?;
         apply(server, &server.directory.path().join(CONFIG_FILE))?;
         begun = Instant::now();

@@ -33,7 +33,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     })?;
     let intervals = args.intervals_or(FLUSH_INTERVALS);
     let outcomes = senders.into_iter().map(|sender| {
-        // These are the defaults of Prometheus since 2.44, and of vmagent.
+        // These are the default batch sizes of vmagent, and of Prometheus since 2.44.
         let usual = if sender == Product::Vmagent { 10_000 } else { 2_000 };
         let batch = args.batch.map_or(usual, NonZero::get);
         let runs = Runs {
@@ -119,7 +119,7 @@ fn start_sender(
         .map(|server| format!("http://{}/api/v1/write", server.running.targets[0]));
     let mut config = targets.config.clone();
     if sender == Product::Prometheus {
-        // Prometheus advises a capacity of 3 to 10 requests.
+        // Prometheus's documentation recommends a capacity of 3 to 10 times `max_samples_per_send`.
         let queue = json!({"max_samples_per_send": batch, "capacity": 5 * batch});
         let queues = urls.clone().map(|url| json!({"url": url, "queue_config": queue}));
         config["remote_write"] = queues.collect();

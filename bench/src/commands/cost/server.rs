@@ -20,8 +20,8 @@ const PEER_FLAGS: [&str; 3] = [
 /// The minimum age at which a cluster can count as settled, because nodes begin to move leaders only some seconds after
 /// their start.
 const MIN_AGE: Duration = Duration::from_secs(12);
-/// After this time without an election, a node is assumed to have no more leaders to move. While it has any, it moves
-/// one each second.
+/// After this time without an election, a node is assumed to have no more leaders to move. A node that has leaders to
+/// move transfers one each second.
 const WITHOUT_ELECTIONS: Duration = Duration::from_secs(3);
 const LEADERS_LIMIT: Duration = Duration::from_secs(600);
 /// The interval at which a server is polled. It is long, because polling costs the server CPU time and memory.

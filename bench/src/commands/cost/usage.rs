@@ -57,7 +57,7 @@ fn written_bytes(running: &Running) -> Result<u64> {
 }
 
 impl<'s> Window<'s> {
-    /// Begins to count now, for a number of intervals.
+    /// Starts a measurement that lasts for `intervals` scrape intervals.
     pub(crate) fn open(server: &'s Server, intervals: u32) -> Result<Window<'s>> {
         Ok(Window {
             server,
@@ -69,7 +69,7 @@ impl<'s> Window<'s> {
         })
     }
 
-    /// Waits for the end of the last interval, so that all periodic work is counted.
+    /// Ends the measurement. It first waits for the end of the last interval, so that all periodic work is counted.
     pub(crate) fn close(self, samples: u64, sent: Option<&Sent>) -> Result<Usage> {
         std::thread::sleep(self.length.saturating_sub(self.begin.elapsed()));
         let product = self.server.product;

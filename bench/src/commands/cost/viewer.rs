@@ -50,7 +50,7 @@ pub(crate) fn view(target: &str, length: Duration) -> Result<()> {
     let step_s = INTERVAL.as_secs() as i64;
     for refresh in (0..).map(|number| REFRESH * number).take_while(|at| *at < length) {
         std::thread::sleep(refresh.saturating_sub(begun.elapsed()));
-        // Grafana aligns a range with its step.
+        // Align the range with its step, as Grafana does.
         let end_s = now_ms() / 1_000 / step_s * step_s;
         let [start, end, step] = [end_s - RANGE_S, end_s, step_s].map(|seconds| seconds.to_string());
         let mut with_data = 0;

@@ -34,7 +34,8 @@ pub(crate) struct Read {
     pub(crate) name: &'static str,
     shape: Shape,
     logql: &'static str,
-    /// The query for a VictoriaLogs that stores JSON as fields, and for one that stores it as text.
+    /// The query in LogsQL, in two variants: for a VictoriaLogs that stores JSON as fields, and for one that stores
+    /// JSON as text.
     logsql: [&'static str; 2],
 }
 
@@ -55,8 +56,8 @@ pub(crate) const GROUPED: Read = Read {
     ],
 };
 
-/// The reads that are timed. VictoriaLogs searches for a whole word wherever that finds the same lines. [`GROUPED`] is
-/// the last read.
+/// The reads that are timed. The LogsQL queries search for a whole word wherever that finds the same lines as the LogQL
+/// query. [`GROUPED`] is the last read.
 pub(crate) const READS: [Read; 9] = [
     Read {
         name: "the newest 100 of a service",
@@ -106,7 +107,7 @@ pub(crate) const READS: [Read; 9] = [
     GROUPED,
 ];
 
-/// One read on one product.
+/// The result of timing one read on one product.
 #[derive(Debug)]
 pub(crate) struct Timed {
     pub(crate) name: &'static str,

@@ -21,7 +21,7 @@ const MARGIN_MS: f64 = 2.0;
 const ENOUGH: Duration = Duration::from_secs(4);
 const MIN_TIMES: u32 = 3;
 
-/// Name, length and step, in seconds.
+/// The time ranges of the queries. Each has a name, a length in seconds and a step in seconds.
 const RANGES: [(&str, i64, i64); 3] = [
     ("1 h", 3_600, 15),
     ("7 d", 7 * 86_400, 600),

@@ -33,7 +33,7 @@ impl Span {
     }
 }
 
-/// The longest of some waits, in seconds.
+/// The longest of some waits, in seconds. `usual_s` covers only the waits that don't overlap the election.
 #[derive(Debug)]
 pub(crate) struct Worst {
     pub usual_s: Option<f64>,
@@ -69,7 +69,7 @@ pub(crate) fn timed<T>(request: impl FnMut() -> Result<T>) -> Result<Span> {
     })
 }
 
-/// Makes silences that match nothing, until the storm is over.
+/// Keeps creating silences that match nothing until the storm is over, and returns how long each request took.
 pub(crate) fn silence_repeatedly(tenant: &Tenant, is_over: &AtomicBool) -> Result<Vec<Span>> {
     repeat(is_over, |round| {
         let body = silence(&[("instance", "=", format!("spare-{round}"))]);
@@ -96,8 +96,8 @@ fn repeat(is_over: &AtomicBool, request: impl Fn(usize) -> Result<Span>) -> Resu
     Ok(waits)
 }
 
-/// Returns how long a tenant waited for its notifications. The tenant's rule starts a new alert in every tick, and each
-/// alert is numbered by the second of its tick.
+/// Returns how long a tenant waited for its notifications. The tenant's rule starts a new alert at every tick
+/// (evaluation), and each alert is numbered by the second of its tick.
 ///
 /// A wait starts at a tick, and ends when an alert of any later tick arrives. That is how long it takes to learn of a
 /// condition that begins just after the tick. So a wait includes the evaluation interval and any skipped ticks.

@@ -13,7 +13,8 @@ pub(crate) struct Figures {
     pub missing: u64,
     /// The number of repeated deliveries, which are all deliveries of an alert after its first.
     pub repeated: u64,
-    /// Seconds since the tick, like `last_s` and `killed_s`.
+    /// The seconds from the evaluation that starts the storm (the tick) to the first delivery. `last_s` and `killed_s`
+    /// count from the tick too.
     pub first_s: Option<f64>,
     pub last_s: Option<f64>,
     pub killed_s: Option<f64>,
@@ -32,7 +33,7 @@ pub(crate) struct Figures {
 }
 
 impl Figures {
-    /// Each row with its name, its bar and its value.
+    /// Returns the rows of the table. Each has a name, a target (*bar*) and the measured value.
     fn rows(&self) -> Vec<(String, &'static str, String)> {
         let seconds = |value: Option<f64>| value.map_or("-".to_owned(), |value| format!("{value:.2} s"));
         let mut rows = Vec::new();

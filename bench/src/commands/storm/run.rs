@@ -22,9 +22,11 @@ const LEADER_METRIC: &str = "quorate_group_leader_node{group=\"65536\"} ";
 const SERIES_PER_REQUEST: u64 = 10_000;
 /// The timeout of each step of the preparation, and of the election.
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
-/// Probes begin this long before the tick, and the rule is applied at least this long before it.
+/// The lead time before the evaluation that starts the storm (the tick). Probes begin this long before the tick, and
+/// the rule is applied at about the same time.
 const LEAD_MS: i64 = 1_500;
-/// How long measuring continues after the next tick, in which alerts may be repeated, and after the rule is deleted.
+/// How long the measurement continues after each of two events: the tick after the storm, at which alerts may be
+/// repeated, and the deletion of the rule.
 const AFTERMATH_MS: i64 = 4_000;
 
 struct Storm<'a> {
@@ -80,7 +82,8 @@ pub(crate) fn measure(args: &Args, grouping: Grouping, kill: Kill) -> Result<Fig
 }
 
 impl Storm<'_> {
-    /// Stores the series and starts the other tenant's alerts. Returns the time of some tick of the storm's group.
+    /// Stores the series and starts the other tenant's alerts. Returns the time of one of the ticks of the storm's rule
+    /// group.
     fn prepare(&self, grouping: Grouping) -> Result<i64> {
         let [tenant, other] = &self.tenants;
         let group_by = match grouping {
@@ -343,7 +346,7 @@ fn store_series(tenant: &Tenant, numbers: std::ops::Range<u64>) -> Result<()> {
     Ok(())
 }
 
-/// The index of the node that leads the rules, as the node at `target` sees it.
+/// Returns the index of the node that leads the rules group, according to the node at `target`.
 fn leader(target: &str) -> Result<usize> {
     let text = ureq::get(format!("http://{target}/metrics"))
         .call()?
