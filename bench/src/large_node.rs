@@ -29,7 +29,7 @@ const QUIET: Duration = Duration::from_secs(3);
 pub(crate) const STORED: &str = "quorate_group_stored_bytes";
 pub(crate) const SAMPLES: &str = "quorate_group_stored_samples";
 
-/// One node, whether it runs or not.
+/// A node, which may be running or stopped.
 pub(crate) struct Node<'a> {
     program: &'a Path,
     server: Server,
@@ -112,7 +112,8 @@ impl<'a> Node<'a> {
         Ok([format!("--join={}", self.grpc), format!("--join-token={token}")])
     }
 
-    /// Writes about `bytes` of samples that can't be compressed. They are spread over the time from `start_ms` on.
+    /// Writes about `bytes` of samples that can't be compressed, and waits until they are flushed. Their timestamps are
+    /// spread over `span_ms`, from `start_ms` on.
     pub(crate) fn fill(&self, bytes: u64, start_ms: i64, span_ms: i64) -> Result<()> {
         let per_request = (bytes / 8 / MIN_REQUESTS).clamp(1, MAX_SAMPLES_PER_REQUEST);
         let rounds = (bytes / 8).div_ceil(per_request * SERIES);

@@ -20,7 +20,7 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct LoadOptions {
     /// The number of series, which is rounded up to whole hosts.
     pub series: usize,
-    /// Samples of each series.
+    /// The number of samples of each series.
     pub scrapes: u32,
     /// The scrape interval, in milliseconds.
     pub interval_ms: i64,
@@ -52,16 +52,17 @@ pub struct Pace {
 /// What was sent.
 #[derive(Debug)]
 pub struct Sent {
-    /// Acknowledged samples.
+    /// The number of acknowledged samples.
     pub acked: u64,
-    /// From the first request to the last answer.
+    /// The time from the first request to the last response.
     pub wall: Duration,
     /// The latency of requests, retries included, in microseconds.
     pub latency_us: Histogram<u64>,
 }
 
 impl LoadOptions {
-    /// One scrape of one host, sent as an agent does and as fast as the servers take it.
+    /// The default load: one scrape of one host. It is sent in the form that an agent uses, and as fast as the servers
+    /// accept it.
     pub const DEFAULT: LoadOptions = LoadOptions {
         series: SERIES_PER_HOST,
         scrapes: 1,
@@ -75,7 +76,7 @@ impl LoadOptions {
         rate: None,
     };
 
-    /// Hosts in the fleet.
+    /// Returns the number of hosts in the fleet.
     pub fn hosts(&self) -> usize {
         self.series.div_ceil(SERIES_PER_HOST)
     }
@@ -155,7 +156,7 @@ impl LoadOptions {
                 .mul_f64(turn as f64 / self.connections as f64)
     }
 
-    /// How long after a connection's first request another one is due at a [`Pace`].
+    /// Returns how long after a connection's first request the given request of the given scrape is due at a [`Pace`].
     fn paced_offset(&self, scrape: u32, request: usize) -> Duration {
         Duration::from_millis(self.interval_ms.unsigned_abs()) * scrape
             + self.request_period().mul_f64(request as f64)
@@ -210,7 +211,8 @@ impl LoadOptions {
                     Some(first) => Some(first + self.paced_offset(scrape, from / self.batch)),
                     None => self.due_at_rate(begun, sent.acked),
                 };
-                // If a slow request delays the next one, that delay counts as latency too.
+                // The latency is measured from the time at which the request was due. So if a slow request delays the
+                // next one, that delay counts as latency too.
                 let started = due.unwrap_or_else(Instant::now);
                 std::thread::sleep(started.saturating_duration_since(Instant::now()));
                 post(&agent, &url, request)?;

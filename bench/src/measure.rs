@@ -36,12 +36,12 @@ pub fn cpu_seconds(pid: u32) -> Result<f64> {
     Ok(time.tv_sec as f64 + time.tv_nsec as f64 / 1e9)
 }
 
-/// The most resident memory that a process has had, in bytes.
+/// Returns the peak resident memory of a process, in bytes.
 pub fn peak_memory_bytes(pid: u32) -> Result<u64> {
     status_bytes(pid, "VmHWM")
 }
 
-/// Makes [`peak_memory_bytes`] count from now on.
+/// Resets [`peak_memory_bytes`] to the current resident memory.
 pub fn reset_peak_memory(pid: u32) -> Result<()> {
     let path = format!("/proc/{pid}/clear_refs");
     std::fs::write(&path, "5").context(path)
@@ -63,7 +63,8 @@ pub fn program_bytes(pid: u32) -> Result<u64> {
     Ok(std::fs::metadata(&path).context(path)?.len())
 }
 
-/// Bytes that a process has caused to be written to disk: whole pages, each time they became dirty.
+/// Returns the bytes that a process has caused to be written to disk. The kernel counts a whole page each time the page
+/// becomes dirty.
 pub fn written_bytes(pid: u32) -> Result<u64> {
     let path = format!("/proc/{pid}/io");
     let text = std::fs::read_to_string(&path).with_context(|| path.clone())?;

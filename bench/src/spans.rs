@@ -6,9 +6,9 @@ use std::time::Duration;
 use crate::random::Random;
 use crate::wire::{attribute, integer, message, text};
 
-/// The spans of a trace: the root, and seven calls that each have a client span and a server span.
+/// The number of spans in a trace: the root, and seven calls that each have a client span and a server span.
 pub const TRACE_SPANS: u64 = 15;
-/// The spans of a request.
+/// The number of spans in a request.
 pub const REQUEST_SPANS: usize = 512;
 /// The service of every root span.
 pub const GATEWAY: &str = "service-00";
@@ -100,7 +100,8 @@ impl Traces {
         };
         let mut spans = vec![root];
         while (spans.len() as u64) < TRACE_SPANS {
-            // Servers are at the even indexes. A service calls three others, and never the gateway.
+            // Pick a server span as the caller. Server spans are at the even indexes. Each service calls one of three
+            // other services, and never the gateway.
             let caller = spans[2 * random.below(spans.len().div_ceil(2) as u64) as usize];
             let service = (caller.pod / PODS_PER_SERVICE * 3 + random.below(3)) % (SERVICES - 1) + 1;
             let duration_ns = caller.duration_ns / 4 + random.below(caller.duration_ns / 2);

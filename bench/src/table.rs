@@ -1,6 +1,7 @@
 //! Plain text tables.
 
-/// Columns as wide as their widest cell; the first is aligned left, the others right.
+/// Renders rows as a table. Each column is as wide as its widest cell. The first column is aligned left, and the others
+/// right.
 pub fn render(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let width = |column: usize| {

@@ -14,7 +14,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The end time of silences and posted alerts.
 pub const FAR_AHEAD: &str = "2100-01-01T00:00:00Z";
 
-/// A tenant's client. It uses one target, and moves to the next when that is unreachable.
+/// A tenant's client. It sends its requests to one target, and moves on to the next target when a request gets no
+/// response.
 #[derive(Debug)]
 pub struct Tenant {
     name: String,
@@ -24,7 +25,7 @@ pub struct Tenant {
 }
 
 impl Tenant {
-    /// A target is `host:port`, optionally followed by a path prefix.
+    /// Creates a client for the tenant `name`. Each target is `host:port`, optionally followed by a path prefix.
     pub fn new(name: &str, targets: Vec<String>) -> Tenant {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
@@ -125,7 +126,8 @@ impl Tenant {
     }
 }
 
-/// The body that makes a silence. A matcher is a label's name, an operator such as `=~`, and a value.
+/// Returns the body of a request that creates a silence. Each matcher is a label's name, an operator such as `=~`, and
+/// a value.
 pub fn silence(matchers: &[(&str, &str, String)]) -> String {
     let matchers = matchers.iter().map(|(name, operator, value)| {
         let is_regex = operator.ends_with('~');

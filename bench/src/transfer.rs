@@ -19,17 +19,17 @@ pub struct Measured {
     pub size_bytes: f64,
     /// The number of blocks that hold the shard's samples. Metrics call them generations.
     pub generations: f64,
-    /// What the sender sent, in all attempts.
+    /// The bytes that the sender sent, in all attempts together.
     pub sent_bytes: f64,
     /// The bytes that the sender skipped when it resumed.
     pub skipped_bytes: f64,
-    /// How far the sender's resident memory rose above that at rest.
+    /// How far the sender's resident memory rose above its idle level.
     pub sender_extra_bytes: u64,
-    /// How far the receiver's resident memory rose above that at rest.
+    /// How far the receiver's resident memory rose above its idle level.
     pub receiver_extra_bytes: u64,
     /// The transfer rate. Each attempt is timed from its first received byte until the kill or the end of the install.
     pub bytes_per_second: f64,
-    /// The writes before the move, and those during its first half.
+    /// The latencies of writes before the move, and during its first half. `None` if the run had no writes.
     pub writes: Option<[WriteTimes; 2]>,
 }
 
@@ -44,7 +44,8 @@ impl Node<'_> {
     }
 }
 
-/// Measures the move of a shard of about `bytes` at a rate above 0. `program` is `quorate`, and `directory` is empty.
+/// Measures the move of a shard of about `bytes`, with the transfer limited to `bytes_per_second`. `program` is the
+/// path of `quorate`, and `directory` must be empty.
 pub fn measure(
     program: &Path,
     directory: &Path,

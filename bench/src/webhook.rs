@@ -20,7 +20,7 @@ pub struct Notified {
     pub times: u32,
 }
 
-/// Alerts by the first number in their label `instance`.
+/// The notified alerts, keyed by the first number in their label `instance`.
 pub type NotifiedAlerts = HashMap<u64, Notified>;
 
 #[derive(Debug, Default)]
@@ -96,7 +96,7 @@ impl Webhook {
         self.shared.lock().is_holding
     }
 
-    /// Reads and answers all requests again.
+    /// Ends a `hold`, so that all requests are read and answered again.
     pub fn release(&self) {
         self.shared.lock().held_path = None;
         self.shared.released.notify_all();

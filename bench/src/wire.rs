@@ -17,7 +17,7 @@ pub(crate) fn put_series(body: &mut Vec<u8>, labels: &[u8], samples: impl Iterat
     body.extend_from_slice(&series);
 }
 
-/// Encodes labels as fields of a `TimeSeries`. Their names are in ascending order.
+/// Encodes labels as fields of a `TimeSeries`. The caller must pass them sorted by name.
 pub(crate) fn encode_labels<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
     let mut out = Vec::new();
     for (name, value) in labels {
@@ -43,7 +43,7 @@ pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// A field of protobuf that holds these pieces.
+/// Encodes a length-delimited protobuf field with this field number. Its content is the concatenation of `pieces`.
 pub(crate) fn message(number: u8, pieces: &[&[u8]]) -> Vec<u8> {
     let length: usize = pieces.iter().map(|piece| piece.len()).sum();
     let mut out = Vec::with_capacity(length + 4);

@@ -99,7 +99,7 @@ const COMPARISONS: [&str; 6] = ["==", "!=", ">", "<", ">=", "<="];
 #[derive(Debug)]
 pub(super) struct Generator {
     random: Random,
-    /// How many units have been used.
+    /// The number of calls of `unit` so far.
     units: usize,
     /// A time within the queried range, in seconds since the Unix epoch.
     at_s: i64,
@@ -120,7 +120,8 @@ impl Generator {
         let depth = 1 + self.random.below(4);
         match self.random.below(20) {
             0 => self.scalar(depth),
-            // Ties are decided by the order of series, which differs between engines. So only the values are compared.
+            // Ties are decided by the order of series, which differs between engines. So the caller compares only the
+            // values of `topk` and `bottomk`.
             1 => {
                 let k = self.random.below(5);
                 let which = *self.random.pick(&["topk", "bottomk"]);

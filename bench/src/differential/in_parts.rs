@@ -127,7 +127,7 @@ fn are_same(a: &Value, b: &Value) -> bool {
     }
 }
 
-/// What differs, if anything does.
+/// Describes how the result in `parts` differs from the result in `one`, or returns `None` if they are the same.
 fn difference(
     query: &str,
     one: &Result<Evaluated, EvalError>,

@@ -27,11 +27,11 @@ const VISIBLE: Duration = Duration::from_secs(60);
 /// The result of a run.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// Queries asked.
+    /// The number of queries that were sent.
     pub queries: u64,
-    /// Queries that both servers refused.
+    /// The number of queries that Prometheus refused.
     pub refused: u64,
-    /// Queries that both answered with an empty result.
+    /// The number of queries that Prometheus answered with an empty result.
     pub empty: u64,
     /// Queries whose results differ.
     pub differences: Vec<Difference>,
@@ -56,8 +56,8 @@ impl std::fmt::Display for Difference {
     }
 }
 
-/// Starts both servers below `directory` and sends them `queries` queries of a seed. At the end, `look` gets the
-/// addresses of both, which still run.
+/// Starts both servers below `directory`, and sends them `queries` queries that are generated from `seed`. At the end,
+/// `look` is called with the addresses of both servers while they are still running.
 pub fn run(seed: u64, queries: u64, directory: &Path, look: impl FnOnce(&str, &str)) -> Result<Report> {
     let now_s = now_ms() / 1_000;
     let length_s = data::SAMPLES as i64 * data::INTERVAL_MS / 1000;
@@ -117,7 +117,7 @@ impl Report {
         ours: &Running,
         theirs: &Running,
     ) -> Result<()> {
-        // Each node in turn.
+        // The queries go to the nodes of the cluster in turn.
         let node = &ours.targets[number as usize % ours.targets.len()];
         let found = answer(node, &parameters)?;
         let expected = answer(&theirs.targets[0], &parameters)?;

@@ -58,7 +58,7 @@ pub struct Replay {
     pub recordings: Vec<Recording>,
     /// The number of hosts.
     pub hosts: usize,
-    /// Samples of each series.
+    /// The number of samples of each series.
     pub scrapes: usize,
     /// When the first interval begins, milliseconds since the Unix epoch.
     pub start_ms: i64,
@@ -67,7 +67,7 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// Sends everything to a `host:port`, and returns the number of samples.
+    /// Sends the whole history to a `host:port`, and returns the number of samples.
     pub fn send(&self, target: &str) -> Result<u64> {
         let config = ureq::Agent::config_builder()
             .timeout_global(Some(REQUEST_TIMEOUT))

@@ -11,7 +11,7 @@ use crate::random::Random;
 /// as an agent's do.
 const INTERVAL_NS: u64 = 1_000_000;
 
-/// Each file is a stream, whose service is the name of the file.
+/// The lines of some files. Each file is a stream, whose `service_name` is the name of the file.
 #[derive(Debug)]
 pub(crate) struct Files {
     streams: Vec<String>,
@@ -54,7 +54,7 @@ impl Source for Files {
     }
 }
 
-/// The lines of a file, each with the stack trace or other indented rows that follow it.
+/// Splits a file into log lines. The rows of a stack trace and other indented rows are joined to the line before them.
 fn joined(file: &str) -> Vec<String> {
     let mut texts: Vec<String> = Vec::new();
     for row in file.lines().filter(|row| !row.is_empty()) {

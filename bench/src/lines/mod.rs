@@ -19,7 +19,7 @@ pub(crate) const SECOND_NS: u64 = 1_000_000_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Line {
-    /// An index of [`Source::streams`].
+    /// The index of the line's stream in [`Source::streams`].
     pub(crate) stream: usize,
     pub(crate) time_ns: u64,
     pub(crate) text: String,

@@ -25,7 +25,7 @@ use crate::send::{RemoteWrite, Sender};
 
 /// The longest time that samples stay in memory before they are written to the buffer.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
-/// Samples are written before `FLUSH_INTERVAL` has passed if they reach this size.
+/// The size at which samples in memory are written to the buffer without waiting for `FLUSH_INTERVAL`.
 const FLUSH_BYTES: usize = 2 << 20;
 
 /// The settings of an agent.
@@ -107,8 +107,8 @@ impl Agent {
 
 /// Samples that have not been sent yet.
 struct Outbox {
-    /// Encoded write requests. They are simply concatenated, because concatenated protobuf messages form one valid
-    /// message.
+    /// The encoded write requests that aren't in the buffer yet. They are simply concatenated, because concatenated
+    /// protobuf messages form one valid message.
     gathered: Mutex<Vec<u8>>,
     buffer: Mutex<Buffer>,
     flushed: Notify,

@@ -12,7 +12,7 @@ pub(super) const LENGTH_S: u64 = 1_200;
 /// The apps that write lines. The last one sends them by OTLP.
 const APPS: [&str; 6] = ["api", "worker", "nginx", "packed", "console", "shop"];
 const OTLP: usize = APPS.len() - 1;
-/// Each app has a stream in each environment. Only lines in `dev` share their time with another line.
+/// Each app has a stream in each environment. Only lines in `dev` may have the same timestamp as another line.
 const ENVIRONMENTS: [&str; 3] = ["prod", "staging", "dev"];
 const LEVELS: [&str; 8] = ["info", "info", "info", "debug", "warn", "error", "error", "ERROR"];
 const METHODS: [&str; 4] = ["GET", "GET", "POST", "DELETE"];
@@ -107,7 +107,7 @@ impl Data {
         Data(lines)
     }
 
-    /// Each request with its path.
+    /// Returns the requests that send the lines, each with its URL path.
     pub(super) fn requests(&self) -> [(&'static str, Batch<'static>); 2] {
         let streams = APPS.iter().flat_map(|app| {
             (1..).zip(ENVIRONMENTS).map(move |(pod, env)| {
@@ -164,7 +164,7 @@ fn text_of(app: &str, random: &mut Random) -> String {
     let size = format!("{bytes}{}", random.pick(&["B", "kB", "KiB"]));
     let user = *random.pick(&["alice", "bob", "root"]);
     let address = format!("192.0.2.{}", random.below(6));
-    // No two lines have the same ratio.
+    // The ratio is different in every line, so that `topk` over it has no ties.
     let ratio = random.unit();
     let logfmt = format!(
         "level={level} msg={} method={method} path={} status={status} duration={duration} size={size} ratio={ratio}",
@@ -213,7 +213,8 @@ fn text_of(app: &str, random: &mut Random) -> String {
     }
 }
 
-/// Encodes an OTLP `ResourceLogs` with one record. The line's time decides which other fields it has.
+/// Encodes an OTLP `ResourceLogs` with one record. The record's optional fields are chosen at random, with the line's
+/// timestamp as the seed.
 fn resource_logs(line: &Line) -> Vec<u8> {
     let resource = [
         attribute(1, "service.name", &text(APPS[OTLP])),

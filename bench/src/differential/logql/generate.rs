@@ -122,7 +122,7 @@ fn optional(name: &str, piece: String) -> Query {
     Query::Row(name.to_owned(), vec![text(piece)]).or(text(""))
 }
 
-/// A stage that is named after its first word.
+/// Returns an optional pipeline stage. The stage's first word is the name of its feature.
 fn stage(stage: &str) -> Query {
     let name = match stage.split(' ').next().unwrap_or_default() {
         "logfmt" if stage.contains(',') => "named logfmt",
@@ -144,7 +144,8 @@ impl Generator {
         }
     }
 
-    /// Returns the next query, and a request that takes the query's text as its first parameter.
+    /// Returns the next query and a request for it. The caller must put the query's text into the request's first
+    /// parameter.
     pub(super) fn next(&mut self) -> (Query, Request) {
         let from_s = self.start_s + self.random.below(LENGTH_S) - 20;
         match self.random.below(100) {
@@ -269,7 +270,8 @@ impl Generator {
         Query::Row(String::new(), pieces)
     }
 
-    /// Usually returns a stage that drops lines with errors, because a single such line makes a metric query fail.
+    /// Usually returns a stage that drops lines with errors, because a single such line makes a metric query fail. In
+    /// the other cases, returns an empty piece.
     fn without_errors(&mut self) -> Query {
         if self.random.percent(90) {
             optional("", r#" | __error__="""#.to_owned())

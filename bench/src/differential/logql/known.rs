@@ -14,8 +14,8 @@ pub(super) const KNOWN: [Known; 2] = [
 const PARSERS: &[&str] = &["json", "logfmt", "named logfmt", "pattern", "regexp", "unpack"];
 
 /// Known differences that are recognized by a query's operators and stages. A query matches if it has one name from
-/// each list, in order. Use this only on minimized queries, from which no piece can be removed without the difference
-/// going away.
+/// each list, in order. Use this only on minimized queries, which are queries in which every piece is needed to show
+/// the difference.
 const IN_QUERIES: [(&str, &[&[&str]]); 4] = [
     (
         "a line filter that Loki moves before decolorize",

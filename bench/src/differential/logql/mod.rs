@@ -27,7 +27,8 @@ const DAY_S: u64 = 86_400;
 pub(crate) struct Report {
     /// The number of requests with each outcome, not counting requests whose answers differ.
     pub(crate) outcomes: BTreeMap<String, u64>,
-    /// The requests whose answers differ, each with a description of the difference, by kind of difference.
+    /// The requests whose answers differ, each with a description of the difference. The key is the kind of the
+    /// difference.
     pub(crate) differences: BTreeMap<String, Vec<(Request, String)>>,
 }
 
@@ -138,7 +139,8 @@ impl<'a> Comparison<'a> {
         Ok(report)
     }
 
-    /// Asks each query once, over all lines. Ties can't be avoided here, so `topk` and `bottomk` are compared by their values.
+    /// Sends each query once, over all lines. Ties can't be avoided here, so for `topk` and `bottomk` only the values
+    /// are compared.
     pub(crate) fn given(&self, queries: &[&str]) -> Result<Report> {
         let mut report = Report::default();
         for query in queries {
@@ -189,8 +191,8 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// Describes a line or series that only Quorate returned, which helps to explain why another one is missing from
-/// Quorate's answer. A line or series with the same timestamp as the missing one is preferred.
+/// Describes a line or series that only Quorate returned. This helps to explain why a line or series of Loki's answer
+/// is missing from Quorate's. A line or series with the same timestamp as the missing one is preferred.
 fn first_surplus(ours: &Answer, theirs: &Answer) -> String {
     let (Answer::Values(ours), Answer::Values(theirs)) = (ours, theirs) else {
         return String::new();

@@ -17,8 +17,8 @@ pub(super) enum Remedy {
     /// Rewrites the query so that it avoids the spans or the stage that the cause affects. Both servers are asked
     /// again.
     Narrower(fn(&Query) -> Query),
-    /// Some attributes of `compare()` are not compared. The predicate gets the part of the query before `compare()`,
-    /// the attribute, and the name of the series.
+    /// Leaves some attributes of TraceQL's `compare()` out of the comparison of the answers. The predicate that selects
+    /// them gets the part of the query before `compare()`, the attribute, and the name of the series.
     Without(fn(&str, &str, &str) -> bool),
     /// If Tempo has returned a series of zeros, both servers are asked again for a range that begins before the first
     /// span.
@@ -149,7 +149,7 @@ fn with_rooted_spans(query: &Query) -> Query {
     }
 }
 
-/// Changes each filter and other stage.
+/// Applies `change` to each leaf of the query, which is a filter or another stage.
 fn map(query: &Query, change: &dyn Fn(&Query) -> Query) -> Query {
     match query {
         Query::Binary(left, operator, right) => {
@@ -167,7 +167,7 @@ fn map_texts(query: &Query, change: &dyn Fn(&str) -> String) -> Query {
     })
 }
 
-/// Replaces each occurrence of `NAME ending` with `by(NAME)`.
+/// Replaces each occurrence of a name followed by `ending` with the text that `by` returns for that name.
 fn replace_test(query: &Query, ending: &str, by: fn(&str) -> String) -> Query {
     map_texts(query, &|text| {
         let mut text = text.to_owned();

@@ -34,7 +34,7 @@ pub struct Report {
     pub equal: Count,
     /// Queries whose answers are equal after the causes of known differences are removed.
     pub excused: Count,
-    /// The excused queries by cause. A query may need several causes.
+    /// The excused queries, keyed by cause. A query may count under several causes.
     pub causes: BTreeMap<&'static str, Count>,
     /// All other queries, including those that both servers have refused.
     pub differences: Vec<Difference>,
@@ -45,7 +45,7 @@ pub struct Report {
 pub struct Count {
     /// The total.
     pub queries: u64,
-    /// The queries whose equal answers have a span, or a sample other than 0.
+    /// The number of those queries whose answer has a span, or a sample other than 0.
     pub non_empty: u64,
 }
 
