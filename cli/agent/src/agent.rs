@@ -196,7 +196,8 @@ impl Outbox {
     }
 }
 
-/// An agent has no peers: it always owns every target. It can't read back what it has sent.
+/// An agent has no peers, so it always owns every target. `read` returns nothing, because an agent can't read back the
+/// samples that it has sent.
 impl Backend for Outbox {
     fn now_ms(&self) -> i64 {
         now_ms()

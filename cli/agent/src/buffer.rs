@@ -15,7 +15,7 @@ const BLOCK_BYTES: u64 = 4_096;
 /// a full disk must still be sent.
 const MAX_UNWRITTEN_BYTES: usize = 64 << 20;
 
-/// A queue of requests. [`Buffer::push`] drops the oldest ones when it is full.
+/// A queue of requests. When the queue is full, [`Buffer::push`] drops the oldest requests.
 pub(crate) struct Buffer {
     folder: PathBuf,
     /// What the requests hold, such as "samples" or "lines". Used in log messages.
@@ -27,7 +27,7 @@ pub(crate) struct Buffer {
     /// The sequence number of the next request.
     pub next: u64,
     pub bytes: u64,
-    /// The number of requests that were dropped for lack of space, or were corrupt.
+    /// The number of requests that were dropped for lack of space, or because their files were corrupt or unreadable.
     pub lost: u64,
     _lock: File,
 }
@@ -108,8 +108,8 @@ impl Buffer {
         self.waiting.len()
     }
 
-    /// Returns the sequence number of the waiting request that has `older` requests before it. If there is no such
-    /// request, returns the number that the next request will get.
+    /// Returns the sequence number of the waiting request at the index `older`, where 0 is the oldest request. If there
+    /// is no such request, returns the number that the next request will get.
     pub(crate) fn number_at(&self, older: usize) -> u64 {
         self.waiting.keys().nth(older).copied().unwrap_or(self.next)
     }
@@ -120,7 +120,8 @@ impl Buffer {
         written.unwrap_or(SystemTime::UNIX_EPOCH)
     }
 
-    /// Returns the oldest request and its sequence number, without removing it.
+    /// Returns the oldest request and its sequence number, without removing it. Requests whose files are corrupt or
+    /// unreadable are dropped. Returns `None` if the buffer is empty, or if the process is out of file descriptors.
     pub(crate) fn oldest(&mut self) -> Option<(u64, Vec<u8>)> {
         loop {
             let number = *self.waiting.keys().next()?;
@@ -236,7 +237,7 @@ mod tests {
         buffer._lock.unlock().unwrap();
 
         let mut buffer = Buffer::open(folder.path(), u64::MAX, "samples").unwrap();
-        // A directory at its path makes the write of this request fail.
+        // The write of request 5 fails, because a directory is at its path.
         fs::create_dir(buffer.path(5)).unwrap();
         (5..7).for_each(|number| buffer.push(vec![number]));
         assert_eq!(drain(&mut buffer), [2, 4, 5, 6]);

@@ -11,7 +11,8 @@ use super::points::Points;
 use super::process::Target;
 use super::{host, process};
 
-/// A blocking source with at most one read in flight. If it hangs, only its own metrics are missing.
+/// A source of metrics whose reads may block. At most one read is in flight. If that read hangs, only the metrics of
+/// this source are missing.
 #[derive(Debug)]
 pub(super) struct BlockingSource<T>(Option<JoinHandle<T>>);
 
@@ -47,9 +48,9 @@ pub struct Host {
     pub instance: String,
     /// The label `job`.
     pub job: String,
-    /// The label `node`, on a Node of Kubernetes.
+    /// The label `node`, if the host is a Kubernetes Node.
     pub node: Option<String>,
-    /// Where the host's root directory is mounted, in a container.
+    /// Where the host's root directory is mounted, if the agent runs in a container.
     pub root: Option<PathBuf>,
 }
 

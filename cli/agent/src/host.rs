@@ -65,7 +65,7 @@ const POD_MOUNTS: [&str; 4] = [
 /// The equivalent of a node_exporter collector. It returns `None` if its source can't be read.
 type Source = fn(&mut Points) -> Option<()>;
 
-/// All sources except the file systems, which can block.
+/// All sources except the file systems, which are read separately because reading them can block.
 const SOURCES: [(&str, Source); 14] = [
     ("stat", read_stat),
     ("meminfo", read_meminfo),
@@ -96,8 +96,8 @@ pub(super) fn gather(now_ms: i64) -> Points {
     points
 }
 
-/// Reads the file systems. Blocks as long as a network file system doesn't respond. `root` is where a container has
-/// the host's root directory.
+/// Reads the metrics of the file systems. Blocks for as long as a network file system doesn't respond. `root` is where
+/// the host's root directory is mounted, if the agent runs in a container.
 pub(super) fn gather_file_systems(root: Option<&Path>) -> Points {
     let mut points = Points::default();
     let readable = read_file_systems(&mut points, root).is_some();
@@ -432,7 +432,7 @@ mod tests {
         assert_eq!(with_spaces(r"/media/me/My\040Disk"), "/media/me/My Disk");
     }
 
-    /// Metric names with the label names they occur with.
+    /// The sets of label names that each metric occurs with, keyed by the metric's name.
     type Shapes = BTreeMap<String, BTreeSet<Vec<String>>>;
 
     fn own_shapes() -> Shapes {

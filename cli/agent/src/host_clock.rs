@@ -3,7 +3,7 @@
 use super::points::Points;
 
 const MICROS_PER_SECOND: f64 = 1e6;
-/// Frequencies are in parts per million, with a binary fraction of 16 bits.
+/// The divisor for the frequencies of `adjtimex`, which are in parts per million with a binary fraction of 16 bits.
 const SCALED_PPM: f64 = 1e6 * 65_536.0;
 
 /// Returns the state of the clock, and whether it is synchronised.

@@ -37,7 +37,7 @@ const fn varint_key(field: u8) -> u8 {
 /// A request that is being filled.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
-    /// The encoded streams before the last one.
+    /// The encoded streams that are complete, which are all but the last one.
     closed: Vec<u8>,
     /// The encoded content of the last stream. `labels` is the range of its labels within these bytes.
     stream: Vec<u8>,
@@ -50,7 +50,8 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// Adds a line, in several pieces if it is too long. `text` is UTF-8, and `metadata` is from [`metadata`].
+    /// Adds a line, in several pieces if it is too long. `text` is UTF-8, and `metadata` was encoded by the function
+    /// [`metadata`].
     #[inline]
     pub(super) fn push(
         &mut self,
@@ -94,7 +95,8 @@ impl Batch {
         out.extend_from_slice(metadata);
     }
 
-    /// Counts an entry, and returns the content of the stream to which it must be appended.
+    /// Counts an entry, and returns the encoded stream to which the caller must append it. Starts a new stream if
+    /// `labels` differ from those of the last stream.
     #[inline]
     fn next_entry(&mut self, labels: &[u8]) -> &mut Vec<u8> {
         if self.stream.get(self.labels.clone()) != Some(labels) {

@@ -58,7 +58,8 @@ pub(super) struct Checkpoint {
     /// `path` after resolving symbolic links. Rotated files are in the same directory as this path.
     #[serde(with = "path_bytes")]
     pub origin: PathBuf,
-    /// The identity of the file, or `None` if the file was truncated and its copy has not been found yet.
+    /// The identity of the file. It is `None` if the file was truncated, and the copy that a rotation may have made
+    /// before the truncation has not been found yet.
     pub key: Option<FileKey>,
     pub is_rotated: bool,
     pub position: Position,
@@ -121,8 +122,9 @@ impl State {
         [HEAD, &record(self.next_request, &changes)].concat()
     }
 
-    /// Decodes the records, and stops at the first record that was only partly written because of a crash. That can't
-    /// happen to the file's first record, because it is written to a temporary file that is then renamed.
+    /// Decodes the records, and stops at the first record that is damaged, for example because a crash left it partly
+    /// written. Returns `None` if not even the first record can be read. A crash can't cause that, because the first
+    /// record is written to a temporary file that is then renamed.
     fn decoded(content: &[u8]) -> Option<State> {
         let mut rest = content.strip_prefix(HEAD)?;
         let mut state = None::<State>;
@@ -153,8 +155,8 @@ fn next_record(rest: &mut &[u8]) -> Option<(u64, Vec<Change>)> {
 pub(super) struct CheckpointFile {
     folder: PathBuf,
     pub state: State,
-    /// The file, and how many bytes may still be appended before it is rewritten. `None` if the end of the file may be
-    /// torn.
+    /// The open file, and how many bytes may still be appended before it is rewritten. `None` before the first commit
+    /// and after a failed one, because the end of the file may then be torn.
     appending: Option<(File, usize)>,
 }
 

@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-/// The largest shift that is applied to the time of a line that arrives out of order.
+/// The maximum shift that is applied to the time of a line that arrives out of order.
 const MAX_SHIFT_NS: u64 = 999_999;
 
 /// Tracks the timestamps that were assigned to the lines of a stream.

@@ -10,14 +10,14 @@ use super::journal::Journal;
 use super::options::LogsOptions;
 use super::queue::{Queue, Stall};
 
-/// How often a batch that isn't full is stored.
+/// How often a batch that isn't full is committed to the buffer on disk.
 const COMMIT: Duration = Duration::from_secs(1);
 /// While at least this many requests are waiting, a batch that isn't full is stored only every `BACKLOG_COMMIT`. This
 /// limits the number of files, because each request is a file.
 const BACKLOG_REQUESTS: usize = 30;
 const BACKLOG_COMMIT: Duration = Duration::from_secs(10);
-/// The minimum interval between two reports of a stall. If the cluster accepts lines more slowly than the files grow,
-/// reading stalls again and again.
+/// The minimum interval between two warnings that reading has stalled. It is needed because reading stalls again and
+/// again if the cluster accepts lines more slowly than the files grow.
 const STALL_REPORT: Duration = Duration::from_secs(60);
 
 struct Follower<'a> {

@@ -100,7 +100,7 @@ impl<'a> Journal<'a> {
         }
     }
 
-    /// Adds entries until `batch` is full. Returns whether there is more to read at once.
+    /// Adds entries until `batch` is full. Returns whether there is more to read right away.
     pub(super) fn read(&mut self, batch: &mut Batch, now: Instant) -> bool {
         if self.reader.is_none() && now < self.next_start {
             return false;
@@ -123,8 +123,8 @@ impl<'a> Journal<'a> {
 
     fn start(&mut self) -> io::Result<Reader> {
         let mut command = Command::new("journalctl");
-        // `--follow` implies the current boot only. To read all boots, some versions need `--merge`, and others need
-        // `--boot=all` after `--follow`.
+        // `--follow` implies that only the current boot is read. To read all boots, some versions of `journalctl` need
+        // `--merge`, and others need `--boot=all` after `--follow`.
         command.args([
             "--output=export",
             "--follow",
@@ -269,7 +269,7 @@ impl<'a> Journal<'a> {
         })
     }
 
-    /// Notes that the change is stored.
+    /// Records that the result of `change` has been stored.
     pub(super) fn saved(&mut self) {
         self.is_saved = true;
     }

@@ -20,8 +20,8 @@ use super::stats::Stats;
 use crate::buffer::Buffer;
 
 /// The number of removed requests after which the directory is synced. So at most this many requests that were already
-/// sent can reappear after a power cut. Only the oldest requests need the costly check for duplicates, and not the
-/// whole of a long backlog.
+/// sent can reappear after a power cut. After a restart, only this many of the oldest requests need the costly check
+/// for duplicates, instead of the whole backlog.
 const UNSYNCED_REMOVALS: usize = 16;
 
 /// Why a batch was not stored.

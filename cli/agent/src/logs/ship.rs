@@ -5,8 +5,8 @@
 //! `only_missing` makes a node store only the lines that it lacks. This check has no time limit, but it misses a copy
 //! of the request that is still on its way to the leader.
 //!
-//! So a request that may have been stored is first retried unchanged. Later retries wait for earlier copies to arrive,
-//! and then use `only_missing`.
+//! So a request that may have been stored is first retried unchanged. When the node may have forgotten the fingerprint,
+//! the agent waits for earlier copies to arrive, and then retries with `only_missing`.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -24,7 +24,7 @@ use crate::send::{Attempt, Sender};
 const FINGERPRINT: Duration = Duration::from_secs(60);
 /// How long to wait for a request whose outcome is unknown to reach the leader.
 const SETTLE: Duration = Duration::from_secs(2);
-/// How often a buffer that seems empty is looked at again.
+/// The interval at which a buffer that seems empty is checked again.
 const RECHECK: Duration = Duration::from_secs(10);
 
 pub(super) struct Shipper {

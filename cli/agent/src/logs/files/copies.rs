@@ -11,13 +11,13 @@ use super::listing::age;
 use super::survey::Met;
 use crate::logs::clock::unix_ns;
 
-/// How recently a file must have changed to count as a copy, if its name is similar to the original's but has no
-/// rotation suffix. The limit is needed because such a file may belong to another program and just have the same first
+/// A file whose name is similar to the original's, but has no rotation suffix, counts as a copy only if it has changed
+/// within this time. The limit is needed because such a file may belong to another program and just have the same first
 /// lines.
 const SIMILAR_COPY: Duration = Duration::from_secs(60);
 
-/// The ways in which a file can be the continuation of a lost file. A followed file is lost when it has been truncated,
-/// or is no longer at any known path.
+/// The ways in which a file can be the continuation of a lost file. A followed file is *lost* when it has been
+/// truncated, or is no longer at any known path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Succession {
     /// The file has everything that was read from the lost file, and maybe more.
@@ -44,8 +44,8 @@ pub(super) fn is_copy(met: &Met, original: &Followed) -> io::Result<bool> {
     original.with_file(|file| content::is_prefix(&copy, file))
 }
 
-/// Checks whether `original` was truncated, and marks it as lost if so. Call this after [`is_copy`], so that a
-/// truncation that made `is_copy` return false is always detected.
+/// Checks whether `original` was truncated, and marks it as lost if so. Call this after [`is_copy`] and not before.
+/// Then, if a truncation made `is_copy` return false, this check is sure to detect that truncation.
 pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
     if original.lost.is_some() && original.handle.is_none() {
         return Ok(());

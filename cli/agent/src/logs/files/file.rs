@@ -38,8 +38,9 @@ const BUFFER_UNIT_BYTES: u64 = 512;
 /// How long an unterminated line is held back if the rest of it seems to be in the writer's buffer. The wait is
 /// limited, because the file size may be a multiple of the buffer size by coincidence, or the writer may have died.
 const BUFFER_TIMEOUT: Duration = Duration::from_hours(1);
-/// The name of the metadata field that says where a line's stored time comes from. It is added to a line in a backlog
-/// if the line's own time can't be parsed.
+/// The name of the metadata field that says where a line's stored time comes from. It is added to a line whose own time
+/// can't be parsed, if the line is part of a backlog, which is content that was written before the agent caught up with
+/// the file.
 const TIME_FROM: &str = "time_from";
 
 /// The state that a file shares with the files that were rotated from its path.
@@ -55,7 +56,7 @@ pub(super) struct Stream {
 pub(super) struct Shared {
     parser: Parser,
     buffer: Vec<u8>,
-    /// How many further files may stay open.
+    /// The number of further files that may be kept open.
     pub free_descriptors: usize,
     /// Whether no file is expected to grow any more. In that case, no line is held back.
     pub is_final: bool,
@@ -85,7 +86,7 @@ pub(super) struct Followed {
     /// Where the file was last seen.
     pub location: PathBuf,
     /// Set while the file's content can't be found at any known path. It holds the time when the file was lost, and the
-    /// number of scans since then.
+    /// number of directory scans since then.
     pub lost: Option<(Instant, u32)>,
     pub handle: Option<File>,
     /// Why the file can't be read, if it can't.
@@ -98,7 +99,7 @@ pub(super) struct Followed {
     /// The file's latest `Stamp`, the time when that stamp was first seen, and how long the file had been unchanged at
     /// that time.
     seen: Option<(Stamp, Instant, Duration)>,
-    /// The flush mode with which the file was read to its end, if that happened since its stamp last changed.
+    /// The `Flush` mode with which the file was read to its end, if that happened since its stamp last changed.
     finished: Option<Flush>,
     encoding: Option<Encoding>,
     /// Whether the file's last growth was a multiple of `BUFFER_UNIT_BYTES`.
@@ -178,7 +179,7 @@ impl Followed {
             .saturating_sub(self.checkpoint.position.offset)
     }
 
-    /// Runs `work` on the file, which is opened for that if need be.
+    /// Runs `work` on the file. If the file isn't open, it is opened just for this call.
     pub(super) fn with_file<T>(&self, work: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
         match (&self.handle, self.checkpoint.key) {
             (Some(file), _) => work(file),
@@ -210,8 +211,8 @@ impl Followed {
         Polled::Lost
     }
 
-    /// Opens a file that can't be read yet because other files go first, so that it can still be read if it is deleted
-    /// in the meantime.
+    /// Opens a file that has to wait for its turn behind other files, so that it can still be read if it is deleted in
+    /// the meantime. Does nothing if no more files may be kept open.
     pub(super) fn keep_open(&mut self, shared: &mut Shared) {
         if let (None, Some(key), 1..) = (&self.handle, self.checkpoint.key, shared.free_descriptors) {
             // If this fails, the next poll of the file reports why.
@@ -335,8 +336,8 @@ impl Followed {
         }
     }
 
-    /// Records that the file has been read to its end. This is skipped for a file that has had no line so far, because
-    /// old lines may be about to be copied into it.
+    /// Records that the file has been read to its end. This is skipped if nothing has been read from the file yet,
+    /// because old lines may be about to be copied into it.
     fn catch_up(&mut self) {
         if self.checkpoint.position.offset > 0 {
             let has_waiting_line = self.unread_bytes() > 0;
@@ -361,8 +362,8 @@ impl Followed {
         shared.buffer.resize(shared.buffer.len().max(wanted), 0);
         let bytes = content::read(file, position.tail_offset(), &mut shared.buffer[..wanted])?;
         let now_ns = unix_ns(SystemTime::now());
-        // The start of the file is read after the lines. If it is unchanged, the file was not truncated before the
-        // lines were read.
+        // The start of the file is read only after the lines. So if the start is unchanged, the file can't have been
+        // truncated before the lines were read.
         let mut head = [0; HEAD_BYTES];
         let head = content::read(
             file,
@@ -444,7 +445,8 @@ impl Followed {
         padding >= 4
     }
 
-    /// Adds the held-back bytes from `offset` on to `batch`, because no file has them any more.
+    /// Adds the held-back bytes from `offset` on to `batch`. This is for bytes that no file has any more, and that
+    /// would otherwise be lost.
     pub(super) fn salvage(&mut self, offset: u64, reading: &Reading, shared: &mut Shared, batch: &mut Batch) {
         let held = std::mem::take(&mut self.held);
         let skipped =

@@ -199,9 +199,9 @@ pub(super) fn explain(error: &io::Error) -> String {
     }
 }
 
-/// Returns the metadata of a file, or of the target of a symbolic link. Fails unless the link is owned by root, by the
-/// agent's user, or by the owner of the target. Without this check, a user could create a link to a file that only the
-/// agent may read, and so get its content shipped.
+/// Returns the metadata of a file, or of the target of a symbolic link. Fails for a link unless it is owned by root, by
+/// the agent's user, or by the owner of the target. Without this check, a user could create a link to a file that only
+/// the agent may read, and so get its content shipped.
 pub(super) fn followed(path: &Path) -> io::Result<Metadata> {
     let own = fs::symlink_metadata(path)?;
     if !own.is_symlink() {

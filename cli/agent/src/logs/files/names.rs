@@ -48,7 +48,8 @@ pub(super) fn stem(name: &[u8]) -> &[u8] {
         .unwrap_or(name.len())]
 }
 
-/// Returns the stems of the names that `name` resembles, longest first. For example, `a.1.log` and `a.log.old` resemble
+/// Returns each prefix of `name` that is followed by a character other than a letter or a digit, longest first. A file
+/// whose stem is such a prefix has a similar name. For example, `a.1.log` and `a.log.old` both yield `a`, the stem of
 /// `a.log`.
 pub(super) fn resembled_stems(name: &[u8]) -> impl Iterator<Item = &[u8]> {
     let ends = (1..name.len())

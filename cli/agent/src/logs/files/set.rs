@@ -43,13 +43,13 @@ const UNMOUNTED_TIMEOUT: Duration = Duration::from_secs(600);
 /// that was moved to another directory.
 const DELETED_TIMEOUT: Duration = Duration::from_secs(10);
 const MOVED_TIMEOUT: Duration = Duration::from_secs(300);
-/// The number of labels in a stream at which no more pod labels are added. A node accepts 64 labels, and adds some of
-/// its own.
+/// Pod labels are added to a stream only while it has fewer labels than this. A node accepts 64 labels, and adds some
+/// of its own.
 const MAX_STREAM_LABELS: usize = 60;
 
 pub(in crate::logs) struct Files<'a> {
     sources: &'a [Source],
-    /// The labels of all streams.
+    /// The labels that are added to all streams.
     labels: &'a BTreeMap<String, String>,
     pods: Option<&'a Pods>,
     /// The version of `pods` from which the streams got their labels.
@@ -185,7 +185,7 @@ impl<'a> Files<'a> {
         }
     }
 
-    /// Polls the files that are due, until `batch` is full. Returns whether there is more to read at once.
+    /// Polls the files that are due, until `batch` is full. Returns whether there is more to read right away.
     pub(in crate::logs) fn read(&mut self, batch: &mut Batch, now: Instant) -> bool {
         self.relabel();
         let open = self.files.values().filter(|file| file.handle.is_some()).count();
@@ -394,11 +394,11 @@ impl<'a> Files<'a> {
         own
     }
 
-    /// Whether the newly found file `met` must not be read yet. There are two cases:
+    /// Whether the newly found file `met` must not be read yet. There are two such cases:
     ///
-    /// - It may be a copy of a file in `family` that has not been truncated yet. `family` has the ids of the followed
-    ///   files at the path that `met` is named after.
-    /// - No glob matches it, and it has no rotation suffix.
+    /// - `met` may be a copy of a file in `family` that has not been truncated yet. `family` has the ids of the
+    ///   followed files at the path that `met` is named after.
+    /// - No glob matches `met`, and its name has no rotation suffix.
     fn has_to_wait(&mut self, met: &Met, family: &[u64], now: Instant) -> io::Result<bool> {
         if met.own.is_none() && !met.has_rotated_name {
             return Ok(true);
@@ -566,7 +566,7 @@ impl<'a> Files<'a> {
         self.unsaved.iter().cloned().chain(of_files).collect()
     }
 
-    /// Notes that the changes are stored.
+    /// Records that the result of `changes` has been stored.
     pub(in crate::logs) fn saved(&mut self) {
         self.unsaved.clear();
         self.files

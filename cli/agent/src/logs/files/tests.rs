@@ -15,7 +15,7 @@ use crate::logs::config::LogsConfig;
 use crate::logs::preview::decoded;
 use crate::logs::stats::Stats;
 
-/// A directory and an agent's files, whose clock the test advances.
+/// A temporary directory with an agent's `Files` that follow it, and a clock that the test advances.
 struct Host {
     folder: tempfile::TempDir,
     config: &'static LogsConfig,

@@ -27,7 +27,7 @@ impl Backwards<'_> {
             8 => (last / 10_000, last / 100 % 100, last % 100),
             // klog writes the level and `MMDD`.
             4 if matches!(self.0, [b'I' | b'W' | b'E' | b'F']) => (0, last / 100, last % 100),
-            // CockroachDB adds two digits of the year.
+            // CockroachDB writes the level and `YYMMDD`.
             6 if matches!(self.0, [b'I' | b'W' | b'E' | b'F']) => {
                 (2_000 + last / 10_000, last / 100 % 100, last % 100)
             }
@@ -69,8 +69,8 @@ impl Backwards<'_> {
         if let Some(month) = self.month() {
             return Some(Some((month, second)));
         }
-        // With dots, the day always comes first. With other separators the order is ambiguous. It is not guessed from
-        // values above 12, because the times of a file would then be right on some days only.
+        // With dots, the day always comes first. With other separators the order is ambiguous. The order is not guessed
+        // from values above 12, because the timestamps of a file would then be right on some days only.
         let first = self.number(1, 2)?;
         Some((separator == b'.').then_some((second, first)))
     }
