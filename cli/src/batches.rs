@@ -11,7 +11,7 @@ use crate::print::counted;
 /// The size at which a batch is sent. A batch can exceed this size by one record, and fits into a request even if that
 /// record has the maximum size.
 pub(crate) const REQUEST_BYTES: usize = 1 << 20;
-/// How many batches wait between the reader and the cluster.
+/// The maximum number of batches that have been read and wait to be sent.
 const QUEUED_BATCHES: usize = 2;
 
 /// A unit that is never split between requests: a span, or lines that belong together.

@@ -55,7 +55,8 @@ pub(super) fn draw(all: &[SeriesData], frame: Frame) -> String {
     text
 }
 
-/// The mark before a series in the legend, in its colour.
+/// Returns the mark that precedes the series with the index `at` in the legend, in the series' colour. A series that
+/// isn't drawn gets a space.
 pub(super) fn legend_mark(at: usize, color: bool) -> String {
     match COLORS.get(at) {
         Some(code) if color => format!("\x1b[{code}m●\x1b[0m"),
@@ -64,7 +65,7 @@ pub(super) fn legend_mark(at: usize, color: bool) -> String {
     }
 }
 
-/// The minimum and maximum finite value, with a margin if they are equal.
+/// Returns the minimum and maximum finite value, with a margin if they are equal, or `None` if no value is finite.
 fn bounds(series: &[SeriesData]) -> Option<(f64, f64)> {
     let finite = series
         .iter()

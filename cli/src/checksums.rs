@@ -13,7 +13,7 @@ use crate::connect::ConnectArgs;
 use crate::membership::{MEMBERS_LEVEL, RecordKind};
 use crate::{print, table};
 
-/// How many times checksums are requested while replicas are at different log indexes.
+/// The maximum number of times that checksums are requested if the replicas keep being at different log indexes.
 const CHECKSUM_ATTEMPTS: u32 = 5;
 const CHECKSUM_PAUSE: Duration = Duration::from_millis(500);
 /// The timeout for the checksum of a record group. It is long because a node decodes every record of the group, at low
@@ -109,7 +109,8 @@ async fn compare(
     .await
 }
 
-/// Requests the checksums of all nodes at once, and again for the groups whose replicas were at different log indexes.
+/// Requests the checksums of all nodes concurrently. Repeats the request for the groups whose replicas were at
+/// different log indexes, up to `CHECKSUM_ATTEMPTS` attempts in total.
 async fn settle(
     nodes: &[NodeStatus],
     mut groups: Vec<u32>,
@@ -166,8 +167,8 @@ fn check_complete(responses: &Checksums, groups: &[GroupStatus]) -> anyhow::Resu
     Ok(())
 }
 
-/// Fails if replicas differ, or if a node's replicas could not be compared. Operators rely on this result before they
-/// delete old disks.
+/// Fails if replicas differ, or if the request to a node has failed. Replicas that stayed at different log indexes
+/// don't cause a failure. Operators rely on this result before they delete old disks.
 fn verdict(parts: &[Checksums]) -> anyhow::Result<()> {
     let different = parts
         .iter()

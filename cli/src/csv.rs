@@ -49,7 +49,7 @@ pub(super) fn print_instant(response: Answer) -> anyhow::Result<()> {
     print_series(&series)
 }
 
-/// Prints series one by one, so that the text of only one is in memory.
+/// Prints the series one by one, so that only the text of one series is in memory at a time.
 pub(super) fn print_series(series: &[SeriesData]) -> anyhow::Result<()> {
     let columns = Columns::of(series, line_end());
     print::text(columns.header())?;
@@ -142,8 +142,8 @@ fn timestamp(time_ms: i64) -> String {
     Timestamp::from_millisecond(time_ms).map_or_else(|_| time_ms.to_string(), |time| format!("{time:.3}"))
 }
 
-/// Formats a number as the shortest text that parses back to it. Small numbers have an exponent, because pandas ignores
-/// all digits after the 17th, even if those are leading zeros.
+/// Formats a number as the shortest text that parses back to the same number. Small numbers are written with an
+/// exponent, because pandas ignores all digits after the 17th, and counts leading zeros as digits.
 fn number(value: f64) -> String {
     if value.is_finite() {
         format!("{value:?}")

@@ -6,9 +6,9 @@ use crate::prompt;
 
 /// Fails unless the user agrees to delete `what`. It fails without asking if the node has its admin API disabled.
 pub(crate) async fn confirm(client: &Client, what: &str) -> anyhow::Result<()> {
-    // No call reports `enable_admin_api`, so this probes it with a deletion without selectors. Every release refuses
-    // such a deletion, but checks that setting first. Other errors are ignored here, and the real deletion reports
-    // them.
+    // No call reports the setting `enable_admin_api`, so it is probed by requesting a deletion that has no selectors.
+    // Every release refuses such a deletion, but checks the setting first. Other errors are ignored here, and the real
+    // deletion reports them.
     let refusal = client.delete_series(&[], None, None).await.err();
     if let Some(error) = refusal.filter(|error| error.code() == Some(ErrorCode::Disabled)) {
         return Err(error.into());

@@ -8,8 +8,8 @@ use crate::membership::show_seconds;
 use crate::print;
 use crate::time::show_second;
 
-/// Fetches the cluster's health. Without `--check`, a failure is only a warning, because the rest of the status is
-/// needed most when the cluster is unhealthy.
+/// Fetches the cluster's health. Without `--check`, a failure results in `None` instead of an error, because the rest
+/// of the status is needed most when the cluster is unhealthy.
 pub(crate) async fn fetch(client: &Client, is_check: bool) -> anyhow::Result<Option<ClusterHealth>> {
     let error: ClientError = match client.health().await {
         Ok(health) => return Ok(Some(health)),

@@ -1,4 +1,5 @@
-//! Query results in the JSON of Prometheus's HTTP API, with the read report added.
+//! Formats query results as the JSON of Prometheus's HTTP API. The additional field `read` reports the read level and
+//! the replicas that were read.
 
 use quorate_api::histogram_message;
 use quorate_client::{

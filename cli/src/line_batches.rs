@@ -1,7 +1,7 @@
 //! Groups lines for sending to a cluster, which skips lines that it already has.
 //!
-//! If a request has a line three times and the tenant has it once, the cluster adds it twice. All copies of a line must
-//! be in the same request, because copies in a later request would be skipped as already stored.
+//! If a request has a line three times and the tenant has that line once, the cluster adds two copies. All copies of a
+//! line must be in the same request, because copies in a later request would be skipped as already stored.
 
 use prost::Message as _;
 use quorate_client::{Client, ClientError, Label, LogLine, RestoreLinesRequest};
@@ -16,14 +16,14 @@ use crate::time_range::show_time_ns;
 /// The size limit for all copies of one line. It is chosen so that they fit into the 4 MiB of a request, together with
 /// a full batch and the other fields.
 const MAX_EQUAL_BYTES: usize = (3 << 20) - 1_024;
-/// The most bytes that the tag and the length of a line take in a request.
+/// The maximum number of bytes that the protobuf tag and length of a line take in a request.
 const FRAME_BYTES: usize = 4;
 
 /// Lines that have to be in one request.
 #[derive(Debug)]
 pub(crate) struct Together {
     lines: Vec<LogLine>,
-    /// The number of copies of the line that didn't fit.
+    /// The number of copies of the line that are left out, because they didn't fit into `MAX_EQUAL_BYTES`.
     left_out: u64,
 }
 
@@ -58,8 +58,9 @@ fn pairs(labels: &[Label]) -> impl Iterator<Item = (&str, &str)> {
     labels.iter().map(|label| (&*label.name, &*label.value))
 }
 
-/// Splits `lines` into groups that must stay together, and passes them to `store` until it returns false. All lines
-/// with the same stream and time must be passed in one call, with their labels and metadata sorted by name.
+/// Splits `lines` into groups that must stay together, and passes the groups to `store`. Stops and returns false as
+/// soon as `store` returns false. The caller must pass all lines with the same stream and time in one call, with their
+/// labels and metadata sorted by name.
 pub(crate) fn divide(mut lines: Vec<LogLine>, store: &mut dyn FnMut(Together) -> bool) -> bool {
     // The sort is stable, so the lines of one stream and time keep the order of their arrival.
     lines.order_by(|a, b| {

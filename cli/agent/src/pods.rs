@@ -27,8 +27,8 @@ const INTERNAL: [&str; 5] = [
 /// The number of digits at the end of a Job's name if a CronJob created it. They are the minutes since 1970.
 const MINUTE_DIGITS: usize = 8;
 
-/// The namespace and name of a pod. The uid can't serve as the key, because a static pod's directory has a different
-/// uid than its API object.
+/// The namespace and name of a pod. The uid can't serve as the key, because the uid in the name of a static pod's log
+/// directory differs from the uid of its API object.
 type Name = (String, String);
 /// The labels of a pod, with the most important ones first.
 type Labels = Vec<(String, String)>;

@@ -49,7 +49,7 @@ impl Points {
         Points(self.0.into_iter().map(label).collect())
     }
 
-    /// Adds the label `node`, if there is one.
+    /// Adds the label `node` to all metrics, unless `node` is `None`.
     pub(super) fn on_node(self, node: Option<&str>) -> Points {
         let label = |(mut name, value): (SeriesName, f64)| {
             name.labels.extend(node.map(|node| ("node", node.to_owned())));

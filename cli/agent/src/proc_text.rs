@@ -8,7 +8,7 @@ const CPU_MODES: [&str; 8] = [
     "user", "nice", "system", "idle", "iowait", "irq", "softirq", "steal",
 ];
 
-/// The modes of node_cpu_guest_seconds_total, in the order of the columns that follow.
+/// The modes of node_cpu_guest_seconds_total, in the order of the columns that follow those of `CPU_MODES`.
 const GUEST_MODES: [&str; 2] = ["user", "nice"];
 
 /// The content of `/proc/stat`.

@@ -1,4 +1,5 @@
-//! Metrics of node processes that nodes don't store themselves, under the names of Prometheus's client libraries.
+//! Collects the metrics of node processes that nodes don't store themselves. The metrics are named as in Prometheus's
+//! client libraries.
 
 use procfs::process::Process;
 

@@ -1,4 +1,4 @@
-//! The collector's loop: gather, push, count.
+//! The collector's loop, which gathers metrics, pushes them and counts the outcomes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -32,8 +32,8 @@ pub(crate) enum Attempt {
         is_too_large: bool,
         error: String,
     },
-    /// The request should be retried, and may have been stored. Wrong credentials and wrong URLs have this outcome too,
-    /// because an operator can fix them.
+    /// The request should be retried, although it may have been stored. Wrong credentials and wrong URLs have this
+    /// outcome too, because an operator can fix them.
     Failed,
 }
 
@@ -41,7 +41,7 @@ pub(crate) enum Attempt {
 pub(crate) struct Sender {
     remote: RemoteWrite,
     has_lines: bool,
-    /// The failures since a node last responded properly.
+    /// The number of failed attempts since a node last accepted or rejected a request.
     failures: usize,
 }
 

@@ -23,7 +23,7 @@ const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How a development cluster is run.
 pub struct Options {
-    /// The number of nodes. `None` means as many as the directory already has, or else the default.
+    /// The number of nodes. `None` means as many as the directory already has, or `DEFAULT_NODES` for a new cluster.
     pub nodes: Option<u64>,
     /// The cluster's directory. `None` means [`default_dir`].
     pub dir: Option<PathBuf>,
@@ -50,8 +50,8 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
         print::warnings(&[format!("choosing new ports: {}", with_causes(error.as_ref()))]);
         ports::SavedPorts::default()
     });
-    // A cluster with JSON output and a directory of its own doesn't try the default ports. Scripts start many such
-    // clusters at once, and they would race for those ports.
+    // A cluster with JSON output and an explicitly given directory doesn't try the default ports. Scripts start many
+    // such clusters at once, and they would race for those ports.
     let preferences = ports::Preferences {
         given: options.ports,
         defaults: (!options.json || options.dir.is_none()).then(ports::defaults),
@@ -147,7 +147,7 @@ pub async fn add(dir: &Path, client: &Client) -> anyhow::Result<()> {
     print_running(&node)
 }
 
-/// Stops a node permanently, after `drain` has removed it from the cluster.
+/// Awaits `drain`, which removes a node from the cluster, and then stops the node permanently.
 pub async fn remove(
     dir: &Path,
     id: u64,

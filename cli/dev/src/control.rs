@@ -27,7 +27,7 @@ pub(crate) enum Request {
     Restart(u64),
     /// Starts a node that joins with this token.
     Add(String),
-    /// Stops a node that the cluster has removed, and sets its directory aside.
+    /// Stops a node that the cluster has removed, and renames its directory to `node-ID.removed`.
     Remove(u64),
 }
 
@@ -65,7 +65,8 @@ pub(crate) fn listen(dir: &Path) -> anyhow::Result<mpsc::Receiver<Call>> {
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let read = tokio::time::timeout(REQUEST_TIMEOUT, receive(stream)).await;
-            // A connection without a request only checks whether the supervisor is running.
+            // A connection without a valid request is ignored. Commands make such connections to check whether the
+            // supervisor is running.
             if let Ok(Ok(call)) = read
                 && calls.send(call).await.is_err()
             {

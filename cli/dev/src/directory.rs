@@ -86,7 +86,7 @@ impl Directory {
         self.store("cluster.json", cluster)
     }
 
-    /// The ports of earlier starts.
+    /// Reads the ports that the nodes used in earlier starts.
     pub(crate) fn ports(&self) -> anyhow::Result<SavedPorts> {
         let path = self.path.join(PORTS_FILE);
         if !path.exists() {
@@ -105,7 +105,7 @@ impl Directory {
         let text = serde_json::to_string(value)? + "\n";
         let path = self.path.join(name);
         let partial = self.path.join(format!("{name}.partial"));
-        // Readers see the old or the new file, never half of one.
+        // Write a temporary file and rename it, so that readers see the old or the new file, but never a partial one.
         fs::write(&partial, text)
             .and_then(|()| fs::rename(&partial, &path))
             .with_context(|| format!("can't write {}", path.display()))

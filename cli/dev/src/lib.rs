@@ -1,8 +1,8 @@
 //! The supervisor of `quorate dev`: a whole cluster on this machine, for trying things out and for tests.
 //!
 //! One supervising process starts a `quorate server` for each node, on loopback, with everything under one directory.
-//! It holds that directory's lock, and serves the other commands on a Unix socket there. The nodes end when the
-//! supervisor does, even if it is killed.
+//! The supervisor holds that directory's lock, and serves the other commands on a Unix socket there. The nodes end when
+//! the supervisor ends, even if the supervisor is killed.
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 

@@ -27,8 +27,8 @@ const TOKEN_FILE: &str = "join.token";
 /// The number of shards of a development cluster.
 pub(crate) const SHARDS: u32 = 8;
 
-/// The configuration keys that the generated file sets. Their environment variables are removed, because they would
-/// override the file.
+/// The configuration keys that the supervisor controls. Their environment variables are not passed on to the nodes,
+/// because they would override the generated file.
 const CONFIGURED: [&str; 18] = [
     "config",
     "node_id",
@@ -175,7 +175,7 @@ pub(crate) fn configure(dir: &Path, id: u64, nodes: &Nodes) -> anyhow::Result<Pa
     Ok(path)
 }
 
-/// Starts a node that knows the supervisor's token. Its output goes to `dir/log`.
+/// Starts a node that accepts `token`, the supervisor's token. The node's output goes to `dir/log`.
 ///
 /// Call this on a thread that lives as long as the supervisor: the kernel kills the node when that thread exits.
 pub(crate) fn start(dir: &Path, token: &str, stores_own_logs: bool) -> anyhow::Result<Child> {
@@ -227,7 +227,7 @@ pub fn become_server(parent: u32, config: &Path) -> anyhow::Result<()> {
     Err(error).context("can't execute the server")
 }
 
-/// Waits for the node to exit. A message on `stop` terminates it.
+/// Waits for the node to exit. A message on `stop` terminates the node. If the sender is dropped, the node is killed.
 pub(crate) async fn end(mut child: Child, mut stop: oneshot::Receiver<Stop>) -> std::io::Result<ExitStatus> {
     let requested = tokio::select! {
         status = child.wait() => return status,

@@ -35,14 +35,15 @@ pub(crate) fn add_if_free(nodes: &mut [Addresses], wanted: &[(&'static str, u16)
     }
 }
 
-/// The distance between the default ports of two successive nodes. Ports that come from flags are consecutive instead,
-/// unless the HTTP ports would then collide with the gRPC ports.
+/// The distance between the default ports of two successive nodes. If a flag gives the first node's port, the other
+/// nodes get consecutive ports instead, unless the HTTP ports would then collide with the gRPC ports.
 const STEP: u64 = 10;
 
 /// The ports that a directory's nodes used in earlier starts.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SavedPorts {
-    /// For each node, its regular port, followed by the fallback that it used when the regular port was taken.
+    /// The HTTP ports of each node: its regular port, followed by the fallback that it used if the regular port was
+    /// taken.
     http: Vec<Vec<u16>>,
     grpc: Vec<Vec<u16>>,
 }
@@ -131,7 +132,8 @@ pub(crate) fn choose(
     Ok((addresses.collect(), notes))
 }
 
-/// Returns addresses for the new node `id` while the others run, with warnings as [`choose`] does.
+/// Returns addresses for the new node `id` while the other nodes are running. Also returns warnings, as [`choose`]
+/// does.
 pub(crate) fn add(id: u64, saved: &mut SavedPorts) -> anyhow::Result<(Addresses, Vec<String>)> {
     let node = id.saturating_sub(1);
     let mut notes = Vec::new();

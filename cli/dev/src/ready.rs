@@ -90,9 +90,9 @@ async fn status(grpc: String, token: Option<&str>) -> Result<StatusResponse, Cli
     builder.connect()?.status().await
 }
 
-/// Whether a node's `/-/ready` succeeds. A node that fails it only for lack of space counts as ready too, because only
-/// a running cluster can free space. The check uses HTTP, because a node's gRPC port responds slightly before its HTTP
-/// port accepts requests.
+/// Whether a node's `/-/ready` succeeds. A node whose only problem is that it refuses writes for lack of space counts
+/// as ready too, because only a running cluster can free space. The check uses HTTP, because a node's gRPC port
+/// responds slightly before its HTTP port accepts requests.
 pub(crate) async fn is_ready(http: &str) -> bool {
     let probe = async {
         let mut stream = TcpStream::connect(http).await?;

@@ -45,7 +45,7 @@ pub(crate) struct Supervisor {
     directory: Directory,
     cluster: ClusterFile,
     addresses: Nodes,
-    /// How to stop each node that runs.
+    /// For each running node, the channel on which it is asked to stop.
     running: BTreeMap<u64, oneshot::Sender<Stop>>,
     exits: JoinSet<Exit>,
     targets: watch::Sender<Vec<Target>>,
@@ -154,7 +154,7 @@ impl Supervisor {
         }
     }
 
-    /// Pushes this machine's and the nodes' metrics to the cluster.
+    /// Starts a collector that pushes this machine's and the nodes' metrics to the cluster.
     pub(crate) fn collect(&self) -> anyhow::Result<Collector> {
         let endpoints = self.cluster.nodes.iter().map(|node| node.grpc.clone());
         let client = Client::builder()
@@ -170,7 +170,7 @@ impl Supervisor {
         Ok(Collector::start(client, self.targets.subscribe(), options))
     }
 
-    /// Serves until a signal asks to stop.
+    /// Handles requests and the exits of nodes until SIGINT or SIGTERM arrives.
     pub(crate) async fn serve(&mut self) -> anyhow::Result<()> {
         loop {
             tokio::select! {
@@ -197,7 +197,7 @@ impl Supervisor {
     /// Stops all nodes gracefully, or with SIGKILL after a timeout or a second signal.
     pub(crate) async fn stop(mut self) {
         for (_, stop) in std::mem::take(&mut self.running) {
-            // An error means that the node has already exited.
+            // An error is ignored, because it means that the node has already exited.
             let _ended = stop.send(Stop::Graceful);
         }
         loop {
@@ -299,7 +299,7 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Deals with a node that has ended without being asked to.
+    /// Reports a node that has ended without being asked to, and forgets the node if it is no longer a member.
     fn report_exit(&mut self, id: u64, status: &std::io::Result<ExitStatus>) -> anyhow::Result<()> {
         self.running.remove(&id);
         self.watch_running();

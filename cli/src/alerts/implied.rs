@@ -7,7 +7,7 @@ use quorate_fault::mutant;
 use super::matchers;
 use crate::print::{self, one_line};
 
-/// Words that people try as subcommands, each with the command that does what they mean.
+/// Words that people try as subcommands, each with the command that they probably want.
 const MEANT: &[(&[&str], &str)] = &[
     (
         &[

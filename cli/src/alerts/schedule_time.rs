@@ -1,4 +1,5 @@
-//! Parses and formats times in the time zone of a schedule, which is also the zone that its layers are written in.
+//! Parses and formats times in the time zone of an on-call schedule, which is also the zone that the schedule's layers
+//! are written in.
 
 use anyhow::{Context as _, bail};
 use jiff::Timestamp;
@@ -55,7 +56,8 @@ impl ScheduleTime {
     }
 }
 
-/// Formats a time with the name of its zone. The zone is the schedule's, or UTC if there is no schedule.
+/// Formats a time with the name of its zone. The zone is the schedule's, or UTC if there is no schedule or this machine
+/// doesn't know the schedule's zone.
 pub(super) fn show(time_ms: i64, schedule: Option<&OnCallSchedule>) -> String {
     let zone = schedule.and_then(|schedule| TimeZone::get(&schedule.location).ok());
     let Ok(time) = Timestamp::from_millisecond(time_ms) else {

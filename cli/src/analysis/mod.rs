@@ -1,4 +1,4 @@
-//! The commands of the analyzer.
+//! The commands `advise`, `diagnose` and `explain`.
 
 pub mod advise;
 pub mod diagnose;

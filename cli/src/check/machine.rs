@@ -60,7 +60,8 @@ fn certificates(tls: &Tls, config: &Config) -> Warnings {
     let http = config.advertised_http();
     let grpc = config.advertised_grpc();
     let mut hosts = vec![&*grpc.host];
-    // With `web_config_file`, the HTTP port may use a different certificate.
+    // The HTTP host is checked only without `web_config_file`. With that file, the HTTP port may use a different
+    // certificate.
     if config.web_config_file.is_none() && http.host != grpc.host {
         hosts.push(&*http.host);
     }

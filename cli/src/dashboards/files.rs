@@ -104,7 +104,8 @@ fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
                 "the directories hold more than {MAX_ENTRIES} files"
             );
             let entry = entry.with_context(unlisted)?;
-            // Skip `.git`, editor files, and `..data`, where Kubernetes keeps the files a second time.
+            // Hidden entries are skipped. They include `.git`, the files of editors, and `..data`, where Kubernetes
+            // keeps the files a second time.
             let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
             let path = entry.path();
             let is_json = path

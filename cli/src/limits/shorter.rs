@@ -16,10 +16,11 @@ use crate::{print, prompt};
 
 /// From this format level on, a shorter retention of samples can be undone.
 const UNDO_LEVEL: u32 = 6;
-/// The format level from which all nodes make a backup before the retention of lines is shortened or an override is
-/// removed.
+/// From this format level on, every node makes a backup first if the retention of lines is shortened or a tenant's
+/// override of a retention is removed. Older nodes make no backup in these two cases.
 const ALL_BACKUPS_LEVEL: u32 = 8;
-/// The maximum number of series that are counted. The count also has a timeout, so that the prompt appears quickly.
+/// The maximum number of affected series that are counted for the prompt. Counting also has a timeout, so that the
+/// prompt appears quickly.
 const MAX_COUNTED: usize = 10_000;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -135,7 +136,7 @@ impl<'a> Shortened<'a> {
     }
 }
 
-/// Says whether the cluster makes a backup before it shortens `retentions`.
+/// Returns a note that says whether the cluster makes a backup before it shortens `retentions`.
 fn backup_note(retentions: &[Shortening], format_level: u32) -> &'static str {
     let older_nodes_back_up =
         |retention: &Shortening| retention.limit.name != LINE_RETENTION.name && !retention.removes_override;
@@ -146,7 +147,8 @@ fn backup_note(retentions: &[Shortening], format_level: u32) -> &'static str {
     }
 }
 
-/// Returns the number of a tenant's series in a time range as text, or `None` if counting is slow or not permitted.
+/// Returns the number of a tenant's series in a time range as text, or `None` if counting fails, for example because it
+/// is too slow or not permitted.
 async fn count_series(client: &Client, tenant: &str, start_ms: i64, end_ms: i64) -> Option<String> {
     let options = LabelOptions {
         matches: vec!["{__name__!=\"\"}".into()],

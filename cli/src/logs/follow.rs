@@ -10,7 +10,7 @@ use crate::connect::needs_newer_node;
 use crate::output_file::Output;
 use crate::print;
 
-/// The pause after a response that has caught up with all lines, and after a failure.
+/// The pause after a failure, and after a response which says that no more lines are waiting.
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// Prints the newest lines, and then new lines as they arrive. Returns only if an error occurs that can't be retried.

@@ -11,7 +11,7 @@ pub(super) const MAX_LINES: u32 = 10_000;
 pub(super) trait Source {
     async fn page(&self, search: &SearchLinesRequest) -> anyhow::Result<SearchLinesResponse>;
 
-    /// Passes each page to `visit`, until that returns false or the lines end.
+    /// Passes each page to `visit`, until `visit` returns false or there are no more pages.
     async fn each_page(
         &self,
         mut search: SearchLinesRequest,
@@ -26,7 +26,7 @@ pub(super) trait Source {
         }
     }
 
-    /// Returns the lines up to the limit of the search. Long lines may need several pages.
+    /// Returns the first `search.limit` lines. If the lines are long, that may take several pages.
     async fn first_lines(&self, search: SearchLinesRequest) -> anyhow::Result<Vec<LogLine>> {
         let limit = search.limit as usize;
         let mut lines = Vec::new();

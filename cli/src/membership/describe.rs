@@ -97,8 +97,8 @@ pub(super) fn status(status: &MembershipStatus) -> String {
         Some(format!("{}={value}", setting.name))
     });
     let mut lines = vec![members.to_string(), settings.collect::<Vec<_>>().join(" ")];
-    // The rules group and the record groups get a line each here, because the status's table of groups has only the
-    // meta group and the shards.
+    // The rules group and each record group get their own line here, because the table of groups in the status has only
+    // the meta group and the shards.
     for group in status.groups.iter().filter(|group| group.group >= RULES_GROUP) {
         let name = match RecordKind::of(status, group.group) {
             Some(kind) => format!("{} {}", kind.capitalized(), group.group),
@@ -106,8 +106,8 @@ pub(super) fn status(status: &MembershipStatus) -> String {
         };
         let leader = match group.leader_node {
             Some(node) => format!(", and node {node} leads it"),
-            // Say nothing about the leader if the responding node has no replica of the group, because it then doesn't
-            // learn about the group's elections.
+            // Say nothing about the leader if the responding node has no replica of the group, because such a node
+            // doesn't learn about the group's elections.
             None if !group.voters.contains(&status.node) => String::new(),
             None => format!(", and node {} knows no leader of it", status.node),
         };

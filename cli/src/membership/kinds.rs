@@ -4,7 +4,8 @@ use quorate_client::MembershipStatus;
 
 use crate::print;
 
-/// The lowest id of a span group. It is needed for nodes of version 0.6.0, which don't send the kinds of groups.
+/// The lowest id of a span group. Nodes of version 0.6.0 don't send the kinds of groups, so their span groups are
+/// recognized by id.
 const FIRST_UNNAMED_GROUP: u32 = 0x2_0000;
 
 /// What the groups of a signal are called.

@@ -10,8 +10,8 @@ use quorate_client::{MembershipStatus, ReplicaMove};
 use super::describe::{name_nodes, obstacles, remaining_bytes, show_bytes, show_seconds, words};
 use crate::print::counted;
 
-/// The fixed cost of a move in the estimate, expressed as extra bytes to copy. Even an empty group needs several rounds
-/// to move.
+/// The fixed cost of a move in the estimate, expressed as extra bytes to copy. Moving even an empty group takes several
+/// steps.
 const MOVE_COST_BYTES: u64 = 16 << 20;
 
 /// What a command waits for.
@@ -116,12 +116,12 @@ impl Goal {
 /// Estimates the progress towards a goal by how much of the planned work is no longer pending.
 #[derive(Debug, Default)]
 pub(super) struct Estimate {
-    /// The most work that was ever left, in bytes.
+    /// The largest amount of remaining work that has been seen so far, in bytes.
     total: u64,
 }
 
 impl Estimate {
-    /// The line that shows the progress, `elapsed` after the command began to wait.
+    /// Returns the progress line. `elapsed` is the time since the command began to wait.
     pub(super) fn line(&mut self, goal: &Goal, status: &MembershipStatus, elapsed: Duration) -> String {
         let moves = goal.moves(status);
         if moves.is_empty() {

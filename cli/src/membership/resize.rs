@@ -8,7 +8,8 @@ use quorate_sorting::Order as _;
 use crate::print::counted;
 
 /// Returns the change that reduces the cluster to `size` members. It first removes nodes that are already being
-/// removed, then nodes that an operator has drained, and then the nodes with the highest ids.
+/// removed, then nodes that an operator has drained, and then the nodes with the highest ids. Fails if the cluster has
+/// fewer than `size` members, or if an active node would be removed while a node that is down stays.
 pub(super) fn change(members: &[Member], size: usize) -> anyhow::Result<PlanMovesRequest> {
     ensure!(
         size <= members.len(),

@@ -119,7 +119,7 @@ impl Changes {
         Ok(changes)
     }
 
-    /// Whether the command has moves to wait for.
+    /// Whether the changes may move replicas, so that the command has moves to wait for.
     pub(super) fn may_move_replicas(&self) -> bool {
         match self {
             Changes::Cluster(all) => all.replication_factor.is_some() || all.rebalance == Some(true),

@@ -37,8 +37,8 @@ impl<T: prost::Message> Batch<T> {
         self.messages.push(message);
     }
 
-    /// Removes and returns the messages if the batch has to be sent before `more_bytes` are added. Returns `None` if
-    /// the batch is empty, or if `more_bytes` still fit.
+    /// Removes and returns the messages if adding `more_bytes` would make the batch exceed `BATCH_BYTES`. Returns
+    /// `None` if the batch is empty, or if `more_bytes` still fit.
     fn take_before(&mut self, more_bytes: usize) -> Option<Vec<T>> {
         let is_due = !self.messages.is_empty() && self.bytes.saturating_add(more_bytes) > BATCH_BYTES;
         is_due.then(|| std::mem::replace(self, Batch::new()).messages)

@@ -1,4 +1,4 @@
-//! Restores spans or lines in batches. The cluster skips the ones that it already has.
+//! Restores spans or log lines in batches. The cluster skips the records that it already has.
 
 use anyhow::ensure;
 use quorate_client::Client;

@@ -44,13 +44,14 @@ pub(super) struct Report {
     only: Vec<String>,
     /// The names in `only` that have matched an object.
     used: BTreeSet<String>,
-    /// Lines about changes that the cluster has not confirmed yet.
+    /// The output lines for changes that the cluster has not confirmed yet.
     pending: Vec<String>,
     /// The counts for the kind of object that is being restored.
     counts: Counts,
-    /// How many objects, spans and lines of the tenant have been found in the backup so far, over all kinds.
+    /// The number of the tenant's objects, spans and lines that have been found in the backup so far. Objects that
+    /// `only` excludes don't count.
     pub(super) found: u64,
-    /// The number of objects so far, over all kinds, that differ from the backup but were not replaced.
+    /// The number of objects of all kinds so far that differ from the backup but were not replaced.
     pub(super) kept: u64,
 }
 
@@ -64,7 +65,8 @@ impl Report {
         }
     }
 
-    /// Whether the object that has these names is to be restored.
+    /// Returns whether an object is to be restored, and counts it if so. `names` are the names by which `--only` can
+    /// select the object.
     pub(super) fn selects(&mut self, names: &[&str]) -> bool {
         let matching = self.only.iter().filter(|name| names.contains(&name.as_str()));
         let matching: Vec<String> = matching.cloned().collect();
@@ -80,8 +82,8 @@ impl Report {
     }
 
     /// Decides whether to store an object, and counts the decision. Returns the revision that the tenant's object must
-    /// still have when it is replaced, or 0 for a new object. Returns `None` if nothing is to be stored, as in a dry
-    /// run.
+    /// still have when it is replaced, or 0 for a new object. Returns `None` if nothing is to be stored: the tenant has
+    /// an equal object, its different object is kept, or this is a dry run.
     pub(super) fn decide(&mut self, object: &str, current: Current) -> anyhow::Result<Option<u64>> {
         let object = one_line(object);
         let (revision, verb, past) = match current {

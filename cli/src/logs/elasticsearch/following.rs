@@ -20,10 +20,11 @@ use crate::print;
 const STATE_VERSION: u32 = 1;
 /// How often the position is saved while it advances but no lines are exported.
 const IDLE_SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// When lines are read again, timestamps that are at most this far apart are covered by a single search.
+/// When `write_arrived` searches for the copies of lines, timestamps that are at most this far apart are covered by a
+/// single search.
 const MAX_GAP_NS: u64 = 1_000_000_000;
 
-/// The content of the state file. All lines that the state covers are in the index.
+/// The content of the state file. The progress is saved only after the lines before it have been sent to the index.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct State {

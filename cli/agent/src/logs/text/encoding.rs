@@ -29,7 +29,8 @@ pub(crate) enum NotText {
     Binary,
 }
 
-/// Detects the encoding of a file that begins with `head`. A byte order mark overrides the setting.
+/// Detects the encoding of a file that begins with `head`. A byte order mark overrides `setting`, the configured
+/// encoding. Fails if the file is compressed or in UTF-32, or if it seems to be binary and no encoding is configured.
 pub(in crate::logs) fn detect(head: &[u8], setting: Option<Encoding>) -> Result<Encoding, NotText> {
     if let Some((_, name)) = COMPRESSIONS.iter().find(|(magic, _)| head.starts_with(magic)) {
         return Err(NotText::Compressed(name));
@@ -68,8 +69,8 @@ fn is_wide(encoding: Encoding) -> bool {
     matches!(encoding, Encoding::Utf16Le | Encoding::Utf16Be)
 }
 
-/// Returns the length of the first line, both without and with its line ending. The ending is LF or, if `ends_at_cr` is
-/// set, also CRLF or CR. In UTF-16, all three always count.
+/// Returns the length of the first line, both without and with its line ending, or `None` if the line isn't complete
+/// yet. The ending is LF or, if `ends_at_cr` is set, also CRLF or CR. In UTF-16, all three always count.
 #[inline]
 pub(super) fn line_end(bytes: &[u8], encoding: Encoding, ends_at_cr: bool) -> Option<(usize, usize)> {
     if is_wide(encoding) {

@@ -3,8 +3,8 @@
 use quorate_ingest::lines::{colour_length, is_level_name, without_colours};
 
 /// The names of fields that hold the timestamp of their line. Loggers write such a field before the fields of the
-/// application. This list is longer than the one in a node's decoder for JSON lines, which has to be stricter because
-/// it also removes the field from the metadata.
+/// application. A node's decoder for JSON lines has a shorter list. That decoder has to be stricter, because it also
+/// removes the field from the metadata.
 pub(super) const TIME_KEYS: [&[u8]; 10] = [
     b"@timestamp",
     b"time",
@@ -33,8 +33,8 @@ const KNOWN_STARTS: [&[u8]; 8] = [
 ];
 const WEEKDAYS: [&[u8]; 7] = [b"Mon", b"Tue", b"Wed", b"Thu", b"Fri", b"Sat", b"Sun"];
 
-/// Whether `date` is at a position where a known log format puts the timestamp of a line. `before` is the text that
-/// precedes it in the line.
+/// Whether `date` is at a position where a known log format puts the timestamp of a line. `date` is the text from the
+/// start of the date onwards, and `before` is the text that precedes it in the line.
 #[inline]
 pub(super) fn is_position_of_time(before: &[u8], date: &[u8]) -> bool {
     before.is_empty()
@@ -51,8 +51,8 @@ pub(super) fn is_position_of_time(before: &[u8], date: &[u8]) -> bool {
 fn is_header(before: &[u8]) -> bool {
     let mut rest = match before {
         b"\"" => return true,
-        // An indented line continues a message, so it has no header. The exception is a line with an upper-case level,
-        // which may be padded with spaces.
+        // An indented line continues a message, so it has no header. The exception is a line with an upper-case letter
+        // before the date, because an upper-case level may be padded with spaces.
         [b' ' | b'\t', ..] if !before.iter().any(u8::is_ascii_uppercase) => return false,
         _ => without_service(before),
     };

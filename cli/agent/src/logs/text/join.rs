@@ -13,8 +13,8 @@ use super::time::{NoTime, Times};
 use crate::logs::batch::MAX_LINE_BYTES;
 use crate::logs::config::{Encoding, Format, Multiline, Reading, TimeFormat};
 
-/// The maximum number of bytes that a container may write to its other stream (stdout or stderr) while a line is held
-/// back for a continuation.
+/// The maximum number of bytes that a container may write to one stream (stdout or stderr) while a line of the other
+/// stream is held back for a continuation.
 const MAX_INTERLEAVED_BYTES: usize = 64 << 10;
 
 /// How much of the end of a chunk is emitted instead of being held back.
@@ -22,7 +22,8 @@ const MAX_INTERLEAVED_BYTES: usize = 64 << 10;
 pub(in crate::logs) enum Flush {
     /// The last line is held back in case a continuation follows.
     Nothing,
-    /// Only an unterminated line is held back.
+    /// Only a line that lacks its line ending, or the last of the parts into which a container runtime split it, is
+    /// held back.
     Ended,
     /// Like `Ended`, but a line that fills the whole chunk is emitted too, except for an incomplete character at its
     /// end. A line that a container runtime has split is also emitted, even if its last part is missing.
@@ -91,7 +92,7 @@ struct Stream {
     text: Vec<u8>,
     /// The latest line, which the next line may continue.
     open: Option<Line>,
-    /// The partial records of a text whose rest has not been read yet.
+    /// A line that a container runtime has split, and whose last part has not been read yet.
     partial: Option<Line>,
 }
 
@@ -109,7 +110,8 @@ pub(in crate::logs) struct Parser {
 }
 
 impl Parser {
-    /// Passes the stream, time and text of each complete line to `emit`. Returns how many bytes these lines had.
+    /// Passes the stream, time and text of each complete line to `emit`. Returns how many bytes of the chunk were
+    /// consumed.
     pub(in crate::logs) fn parse(
         &mut self,
         chunk: &Chunk<'_>,

@@ -1,7 +1,7 @@
 //! Turns the bytes of a file into lines.
 //!
 //! No text is kept between two reads. A line that may still be continued is left unconsumed, and is read again next
-//! time. So a restart needs only an offset, and a file with a pending line takes no memory.
+//! time. So only an offset is needed to resume after a restart, and a file with a pending line takes no memory.
 
 mod backwards;
 pub(super) mod container;

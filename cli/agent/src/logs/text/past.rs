@@ -6,10 +6,11 @@ use quorate_ingest::lines::guessed::{Guess, MIN_SET_NS, Verdict};
 use super::time::NoTime;
 use super::unread::seems_to_have_time;
 
-/// How much older a line may be than an earlier line. Some disorder is normal: an access log has the start times of
-/// requests, in the order in which they ended.
+/// How much older a line may be than a line that precedes it in the file. Some disorder is normal: an access log has
+/// the start times of requests, but lists the requests in the order in which they ended.
 const MAX_DISORDER_NS: u64 = 3_600 * 1_000_000_000;
-/// A file that was not read to its end for this long may have a backlog.
+/// A file that was not read to its end for this long may have a backlog: lines that were written long before they are
+/// read.
 const MAX_PAUSE_NS: u64 = 60 * 1_000_000_000;
 
 /// The time at which a line is stored.
@@ -35,7 +36,8 @@ pub(in crate::logs) struct Past {
     caught_up_ns: Option<u64>,
     /// The timestamp of the last line whose own timestamp was accepted.
     stated_ns: Option<u64>,
-    /// Whether a line has been late since `caught_up_ns`, as happens in a backlog or with a writer that buffers.
+    /// Whether the last accepted timestamp was well before the time of reading, as happens in a backlog or with a
+    /// writer that buffers. The flag is reset when the file has been read to its end.
     is_late: bool,
     /// Whether the last line of a backlog still waits for a continuation.
     has_old_line: bool,
@@ -109,9 +111,9 @@ impl Past {
             .map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
         let earliest_ns = latest_ns.unwrap_or(0).saturating_sub(MAX_DISORDER_NS);
         // While a program is writing to the file, a timestamp is implausible if it looks like the current time in
-        // another zone. The program counts as writing if the file has been read to its end before. After a rotation or
-        // a restart that hasn't happened yet, so it also counts as writing if this line is much older than the last
-        // stored line.
+        // another zone, unless the previous timestamp was late. A program is assumed to be writing if the file has been
+        // read to its end before. Right after a rotation or a restart, the file hasn't been read to its end yet. So a
+        // program is also assumed to be writing if this line is much older than the last accepted timestamp.
         let goes_back = self
             .stated_ns
             .is_some_and(|stated_ns| stated_ns > guess.time_ns + MAX_DISORDER_NS / 2);

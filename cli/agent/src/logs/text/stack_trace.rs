@@ -10,7 +10,7 @@ pub(super) enum Trace {
     None,
     /// Stack frames, which may have any indented lines between them.
     Frames,
-    /// A header whose message is on the next line.
+    /// The header of a Rust panic, whose message is on the next line.
     Header,
     /// Python's frames, after which the exception follows without indentation.
     Python,

@@ -53,10 +53,10 @@ pub(super) enum NoTime {
     OtherZone,
 }
 
-/// A date with hour, minute and the offset in seconds.
+/// A date, an hour, a minute, and the UTC offset in seconds if the line states one.
 type Minute = (Date, i8, i8, Option<i32>);
 
-/// Reads the times of lines that were read at the same moment.
+/// Parses the timestamps of lines that were read at the same moment.
 pub(super) struct Times<'a> {
     zone: &'a TimeZone,
     now_s: i64,
@@ -123,7 +123,8 @@ impl<'a> Times<'a> {
         found.unwrap_or(Err(NoTime::Missing))
     }
 
-    /// Finds a time in a format of strftime, at the start of one of the first words.
+    /// Finds a time that has the strftime format `format` and begins at the start of a word, within the first
+    /// `SEARCHED_BYTES` of the line.
     pub(super) fn find_by(&mut self, format: &str, line: &[u8]) -> Result<Guess, NoTime> {
         let is_start = |at: &usize| *at == 0 || !line[at - 1].is_ascii_alphanumeric() && line[*at] != b' ';
         let mut starts = (0..line.len().min(SEARCHED_BYTES)).filter(is_start);
@@ -150,7 +151,8 @@ impl<'a> Times<'a> {
         guess(seconds, nanos.unsigned_abs(), has_zone)
     }
 
-    /// Finds the time in a field of the outermost JSON object. A time in a nested object is not the time of the line.
+    /// Finds the time in a field of the outermost JSON object. Times in nested objects are ignored, except under
+    /// `WRAPPED_KEYS`.
     fn in_json(&mut self, line: &[u8]) -> Result<Guess, NoTime> {
         let mut nesting = Nesting::of(line);
         let mut weak = None;
@@ -258,8 +260,8 @@ impl<'a> Times<'a> {
             && !is_own(seconds - 3_600)
     }
 
-    /// Whether `text` begins with the name of a zone, such as `Europe/Paris`, whose offset at the Unix time `seconds`
-    /// differs from that of the configured zone.
+    /// Whether the zone whose name begins `text`, such as `Europe/Paris`, has another offset than the configured zone
+    /// at the Unix time `seconds`. An unknown zone counts as having another offset.
     #[cold]
     fn has_other_offset(&self, text: &[u8], seconds: i64) -> bool {
         let is_in_name = |byte: &&u8| byte.is_ascii_alphabetic() || b"/_-".contains(byte);
@@ -362,7 +364,8 @@ fn mantissa_of(text: &[u8]) -> Option<&[u8]> {
     after.starts_with(b"e+09").then_some(digits)
 }
 
-/// Parses a Unix time in seconds, milliseconds, microseconds or nanoseconds. The time must be after 2001.
+/// Parses a Unix time in seconds, milliseconds, microseconds or nanoseconds. The seconds must have ten digits, as they
+/// do from September 2001 on.
 fn number(text: &[u8]) -> Result<Guess, NoTime> {
     if let Some(mantissa) = mantissa_of(text) {
         let mut nanoseconds = *b"1000000000000000000";
