@@ -11,7 +11,7 @@ use crate::print;
 
 /// A file or stdout.
 pub(crate) enum Output {
-    /// Stdout as a terminal. Control characters are escaped, and no progress is shown between the lines.
+    /// Stdout, if it is a terminal. Control characters are escaped, and no progress is shown between the lines.
     Terminal,
     Pipe(BufWriter<Stdout>),
     File(OutputFile),
@@ -51,7 +51,7 @@ impl Output {
         }
     }
 
-    /// Reports the outcome of an export that has written `done`.
+    /// Finishes an export and reports its outcome. `done` describes what has been written, such as `3 spans`.
     pub(crate) fn end_export(mut self, outcome: anyhow::Result<()>, done: &str) -> anyhow::Result<()> {
         let outcome = outcome.and_then(|()| Ok(self.finish()?));
         if outcome.is_ok() {
@@ -66,8 +66,8 @@ pub(crate) fn unless_closed(outcome: anyhow::Result<()>) -> anyhow::Result<()> {
     outcome.or_else(|error| print::printed(Err(error.downcast()?)))
 }
 
-/// A file that keeps its old content until the first write, so that an export that is refused doesn't destroy the
-/// result of an earlier export.
+/// A file that keeps its old content until the first write. So if the cluster refuses an export, the result of an
+/// earlier export isn't destroyed.
 pub(crate) struct OutputFile {
     file: BufWriter<File>,
     has_old_content: bool,

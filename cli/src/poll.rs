@@ -4,12 +4,12 @@ use std::time::{Duration, Instant};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Repeats `check` until it succeeds. If it still fails after `limit`, returns its error.
+/// Repeats `check` until it succeeds. If `check` still fails after the timeout `limit`, returns the last error.
 pub(crate) async fn until<T, E>(limit: Duration, check: impl AsyncFnMut() -> Result<T, E>) -> Result<T, E> {
     until_steady(Duration::ZERO, limit, check).await
 }
 
-/// Like [`until`], but `check` has to pass for `steady_for` without a break.
+/// Like [`until`], but returns a value only when every call of `check` has succeeded for the duration `steady_for`.
 pub(crate) async fn until_steady<T, E>(
     steady_for: Duration,
     limit: Duration,

@@ -4,7 +4,8 @@
 pub(crate) const CHART_WIDTH: usize = 16;
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// Draws a bar for the mean of each stretch of points, or a space if the stretch has no values.
+/// Divides the values into at most `CHART_WIDTH` consecutive ranges, and draws a bar for the mean of each range. A
+/// range without values is drawn as a space.
 pub(crate) fn chart(values: &[Option<f64>]) -> String {
     let mean = |stretch: &[Option<f64>]| {
         let count = stretch.iter().flatten().count();
@@ -15,13 +16,14 @@ pub(crate) fn chart(values: &[Option<f64>]) -> String {
     let means: Vec<Option<f64>> = (0..width).map(stretch).map(mean).collect();
     let low = means.iter().flatten().copied().fold(f64::INFINITY, f64::min);
     let high = means.iter().flatten().copied().fold(f64::NEG_INFINITY, f64::max);
-    // A constant series gives NaN, which becomes the lowest bar.
+    // For a constant series, the division gives NaN, which the cast turns into the index of the lowest bar.
     let bar =
         |mean: f64| BARS[(((mean - low) / (high - low) * BARS.len() as f64) as usize).min(BARS.len() - 1)];
     means.into_iter().map(|mean| mean.map_or(' ', bar)).collect()
 }
 
-/// Like [`chart`], but the bars begin at 0, and a stretch without any count is a space.
+/// Like [`chart`], but the scale begins at 0 instead of the lowest mean, and a range whose counts are all 0 is drawn as
+/// a space.
 pub(crate) fn count_chart(counts: &[u64]) -> String {
     let width = CHART_WIDTH.min(counts.len());
     let stretch = |at: usize| &counts[at * counts.len() / width..(at + 1) * counts.len() / width];

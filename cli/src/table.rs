@@ -10,7 +10,8 @@ use crate::print::{self, counted};
 /// The line width if stdout is not a terminal.
 const DEFAULT_WIDTH: u16 = 100;
 
-/// A table with a header in the style of all commands. Columns in `right` are aligned right.
+/// Returns an empty table with a header, in the style that all commands use. The columns whose indexes are in `right`
+/// are right-aligned.
 pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table {
     let mut table = Table::new();
     // The snapshots of tests must not depend on the terminal.
@@ -71,7 +72,8 @@ pub(super) fn show_value(value: f64) -> String {
     }
 }
 
-/// A value for an axis or a summary: about four digits, with an SI prefix.
+/// Formats a value for an axis or a summary, with about four digits and an SI prefix. Very small and very large values
+/// get an exponent instead.
 pub(super) fn show_rounded(value: f64) -> String {
     const PREFIXES: [(f64, &str); 5] = [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k"), (1.0, "")];
     if !value.is_finite() {
@@ -101,7 +103,7 @@ pub(super) fn show_rounded(value: f64) -> String {
     format!("{text}{prefix}")
 }
 
-/// One line about what was read.
+/// Formats a read report as one line, with the read level, the number of shards, the nodes and the staleness.
 pub(super) fn show_report(report: &ReadReport) -> String {
     let level = if report.level.is_empty() {
         "unstated"

@@ -51,8 +51,8 @@ impl Client {
         end_override(EndOverrideRequest) -> EndOverrideResponse;
     }
 
-    /// Finds the series that changed together with an alert or an expression, or at a given time. Returns the JSON that
-    /// the HTTP API has in `data`.
+    /// Finds the series that changed together with an alert or an expression, or at a given time. Returns JSON, the
+    /// same as in the field `data` of the HTTP API's response.
     pub async fn diagnose(
         &self,
         request: &v1::DiagnoseRequest,
@@ -104,8 +104,8 @@ impl Client {
         self.apply_config_at_revision(message).await.map(drop)
     }
 
-    /// Returns whether the given configuration equals the stored one, secrets included, and the revision of the stored
-    /// one. Requires the role `admin`.
+    /// Returns whether the given notification configuration equals the stored configuration, secrets included. Also
+    /// returns the revision of the stored configuration. Requires the role `admin`.
     pub async fn compare_notify_files(
         &self,
         text: &str,
@@ -153,7 +153,7 @@ impl Client {
         .await
     }
 
-    /// Returns why no rules are evaluated or no notifications are sent, or `None` if alerting works. While it has
+    /// Returns why no rules are evaluated or no notifications are sent, or `None` if alerting works. While alerting has
     /// stopped, alerts may be out of date.
     pub async fn alerting_stoppage(&self) -> Result<Option<String>, ClientError> {
         self.call(AttemptLimit::WholeCall, async |attempt| {
@@ -195,8 +195,8 @@ impl Client {
         .await
     }
 
-    /// Like [`Client::set_notify_config`], with ordered template files. If two define the same template, the later one
-    /// wins.
+    /// Like [`Client::set_notify_config`], but the template files are ordered. If two files define the same template,
+    /// the later file wins.
     pub async fn set_notify_files(
         &self,
         text: &str,
@@ -242,8 +242,8 @@ impl Client {
         Ok(self.list_alerts(v1::ListAlertsRequest {}).await?.alerts)
     }
 
-    /// Acknowledges firing alerts, which stops their repeated notifications and their escalation. `by` is recorded only
-    /// if the cluster doesn't require a login.
+    /// Acknowledges firing alerts, which stops their repeated notifications and their escalation. `by` names the person
+    /// who acknowledges them, and is recorded only if the cluster doesn't require a login.
     pub async fn acknowledge(
         &self,
         alerts: v1::AlertSelection,
@@ -258,7 +258,7 @@ impl Client {
         self.acknowledge_alerts(message).await
     }
 
-    /// Like [`Client::acknowledge`], for `duration_ms` milliseconds.
+    /// Like [`Client::acknowledge`], but the acknowledgement expires after `duration_ms` milliseconds.
     pub async fn acknowledge_for(
         &self,
         alerts: v1::AlertSelection,
@@ -275,12 +275,12 @@ impl Client {
             .await
     }
 
-    /// The people, shifts and overrides between two times in Unix milliseconds.
+    /// Returns the people, shifts and overrides of the on-call schedules between two times in Unix milliseconds.
     pub async fn on_call(&self, start_ms: i64, end_ms: i64) -> Result<v1::GetOnCallResponse, ClientError> {
         self.get_on_call(v1::GetOnCallRequest { start_ms, end_ms }).await
     }
 
-    /// Puts a person on call for some time. Returns the id of the override.
+    /// Adds an override, which puts a person on call for some time. Returns the id of the override.
     pub async fn set_override(&self, request: v1::AddOverrideRequest) -> Result<String, ClientError> {
         Ok(self.add_override(request).await?.id)
     }

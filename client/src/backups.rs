@@ -38,8 +38,8 @@ impl Client {
     }
 
     /// Asks for a backup to `store.url` even though that store lacks the cluster's backups or archived data. An empty
-    /// location becomes a new store. `request` is a random number. Pass it to [`backup_status`](Self::backup_status) to
-    /// see the outcome.
+    /// location becomes a new store. `request` is a random number that identifies this backup request. Pass it to
+    /// [`backup_status`](Self::backup_status) to see the outcome.
     pub async fn accept_store(&self, request: u64) -> Result<(), ClientError> {
         let send = async |at: Attempt, request| at.backups().accept_store(request).await;
         let request = v1::AcceptStoreRequest { request };

@@ -1,4 +1,4 @@
-//! The client and its one retry loop.
+//! The client, and the retry loop that its calls share.
 
 use crate::balance::BackoffOptions;
 use crate::endpoints::{Endpoints, Picked};
@@ -38,7 +38,7 @@ pub(crate) struct CallOptions {
     pub(crate) credential: Option<Arc<Bearer>>,
     /// The timeout of a call, including all its attempts.
     pub(crate) timeout: Duration,
-    /// How long a rejected credential is retried. `None` means until the deadline.
+    /// How long a call is retried while the cluster rejects its credential. `None` means until the deadline.
     pub(crate) credential_timeout: Option<Duration>,
     /// The timeout of one attempt of a write or status call. Queries may take the whole `timeout`.
     pub(crate) attempt_timeout: Duration,
@@ -141,7 +141,7 @@ type Start<'a> = dyn Fn(Attempt) -> Running<'a> + Sync + 'a;
 pub(crate) enum AttemptLimit {
     /// The configured attempt timeout, after which another endpoint is tried.
     Attempt,
-    /// All the time until the deadline, because the work itself may be slow.
+    /// The attempt may take all the time until the call's deadline, because the work itself may be slow.
     WholeCall,
 }
 
@@ -180,9 +180,9 @@ impl Client {
         client
     }
 
-    /// Returns a copy of this client whose calls give up after this time if their token is rejected. By default a write
-    /// is retried until its deadline, because the token may be replaced meanwhile. Write streams always retry until the
-    /// deadline.
+    /// Returns a copy of this client whose calls give up after `timeout` if their token is rejected. By default, a
+    /// write with a rejected token is retried until its deadline, because the token may be replaced meanwhile. Write
+    /// streams always retry until the deadline.
     #[must_use]
     pub fn with_credential_timeout(&self, timeout: Duration) -> Self {
         let mut client = self.clone();
@@ -214,8 +214,9 @@ impl Client {
         self.endpoints.names().map(|name| &**name)
     }
 
-    /// The active nodes as `host:port`, as last learned by [`follow_membership`](crate::ClientBuilder::follow_membership).
-    /// Empty without it, and until the cluster has responded.
+    /// Returns the active nodes as `host:port`, as last learned by
+    /// [`follow_membership`](crate::ClientBuilder::follow_membership). The list is empty if that option is off, or if
+    /// the cluster hasn't responded yet.
     pub fn members(&self) -> Vec<String> {
         self.endpoints.members()
     }
@@ -337,7 +338,7 @@ impl Client {
             self.endpoints
                 .observe(&pick, outcome.as_ref().err(), began.elapsed());
             tried.push(pick.target.name.clone());
-            // The attempt counts as in flight until `pick` is dropped.
+            // Drop `pick` before any pause, because the balancer counts the attempt as in flight until then.
             drop(pick);
             let error = match outcome {
                 Ok(()) => return Ok(()),

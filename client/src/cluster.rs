@@ -53,9 +53,9 @@ impl Client {
             .await
     }
 
-    /// Returns checksums of the responding node's replicas, rescanned from storage. With several endpoints, any of them
-    /// may respond, so use a client per node to compare replicas. If `groups` is empty, all shards are covered. Span
-    /// groups have to be named.
+    /// Returns checksums of the responding node's replicas, rescanned from storage. If the client has several
+    /// endpoints, any of them may respond, so use a client per node to compare replicas. If `groups` is empty, all
+    /// shards are covered. Record groups are covered only if `groups` lists them.
     pub async fn checksum(&self, groups: &[u32]) -> Result<v1::ChecksumResponse, ClientError> {
         let message = v1::ChecksumRequest {
             groups: groups.to_vec(),
@@ -233,9 +233,9 @@ impl Client {
             .await
     }
 
-    /// Returns advice on what the tenant could drop, aggregate or scrape less often. The result is the JSON that the
-    /// HTTP API has in `data`. Each kind of advice has at most `limit` entries. Metrics and alerts are assessed over
-    /// the last `history`.
+    /// Returns advice on what the tenant could drop, aggregate or scrape less often. The result is JSON, the same as in
+    /// the field `data` of the HTTP API's response. Each kind of advice has at most `limit` entries. `history` is the
+    /// length of the recent period over which metrics and alerts are assessed.
     pub async fn advise(&self, limit: u32, history: std::time::Duration) -> Result<String, ClientError> {
         let history_ms = i64::try_from(history.as_millis()).unwrap_or(i64::MAX);
         let send = async |at: Attempt, request| at.cluster().advise(request).await;

@@ -5,7 +5,7 @@ use crate::error::ClientError;
 use quorate_proto::v1;
 
 impl Client {
-    /// The dashboards of this client's tenant, by title.
+    /// Returns the dashboards of this client's tenant, sorted by title.
     pub async fn dashboards(&self) -> Result<Vec<v1::DashboardSummary>, ClientError> {
         let send = async |at: Attempt, request| at.dashboards().list_dashboards(request).await;
         Ok(self
@@ -31,11 +31,11 @@ impl Client {
         Ok(response.report.unwrap_or_default())
     }
 
-    /// Stores a file under its uid. Requires the role `rules`.
+    /// Stores a dashboard file under its uid. Requires the role `rules`.
     ///
-    /// If `revision` is given, the stored dashboard must have that revision, and 0 means that it must not exist. If
-    /// that doesn't hold, the call fails with [`Conflict`](crate::ErrorCode::Conflict), which can also happen when it
-    /// is retried after a lost response.
+    /// If `revision` is given, the stored dashboard must have that revision, and 0 means that the dashboard must not
+    /// exist. Otherwise the call fails with [`Conflict`](crate::ErrorCode::Conflict). That error can also occur when
+    /// the call is retried after a lost response.
     pub async fn save_dashboard(
         &self,
         json: &str,

@@ -16,8 +16,8 @@ use tonic::transport::{Channel, Uri};
 /// The interval of HTTP/2 pings, which detect a peer that stopped without closing its connection.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// If an endpoint's connection takes at least this long to fail, the endpoint gets no calls until it passes a health
-/// check.
+/// If an attempt takes at least this long to fail with a transport error, its endpoint is avoided until it responds to
+/// a health check.
 const SLOW_FAILURE: Duration = Duration::from_secs(1);
 pub(crate) const HEALTH_CHECK: &str = "/grpc.health.v1.Health/Check";
 const HEALTH_CHECK_PAUSE: Duration = Duration::from_millis(250);
@@ -93,7 +93,7 @@ impl Endpoints {
         self.lock().targets().count()
     }
 
-    /// The given endpoints.
+    /// Returns the names of the endpoints that the client was built with.
     pub(crate) fn names(&self) -> impl Iterator<Item = &Arc<str>> {
         self.given.iter().map(|(endpoint, _)| &endpoint.name)
     }
@@ -143,7 +143,7 @@ impl Endpoints {
         self.changes.load(Acquire)
     }
 
-    /// Whether the members have changed since `revision`, and the endpoint isn't one of them.
+    /// Whether the list of members has changed since `revision`, and the endpoint isn't a member now.
     pub(crate) fn has_left(&self, endpoint: &Endpoint, revision: u64) -> bool {
         self.revision() != revision && !endpoint.is_member.load(Relaxed)
     }
@@ -173,7 +173,8 @@ impl Endpoints {
         }
     }
 
-    /// Records a failed attempt. If the attempt took long to fail, its endpoint is avoided until it responds again.
+    /// Records a failed attempt. If the attempt took at least `SLOW_FAILURE` to fail with a transport error, its
+    /// endpoint is avoided until it responds again, unless it is the only endpoint.
     fn note_failure(&self, pick: &Picked, error: &ClientError, took: Duration) {
         let endpoint = &pick.target;
         let is_unresponsive = matches!(error, ClientError::Transport { .. }) && took >= SLOW_FAILURE;

@@ -25,7 +25,7 @@ pub enum ClientError {
     /// The token contains characters that are not allowed in a header.
     #[error("the token contains invalid characters")]
     InvalidToken,
-    /// Certificates or the file of a token can't be used.
+    /// A certificate or a token file can't be used.
     #[error("{0}")]
     InvalidCredentials(String),
     /// The cluster responded with an error.
@@ -118,8 +118,8 @@ impl ClientError {
         }
     }
 
-    /// Whether the endpoint itself is at fault, so that another one can be tried at once. A shard without a leader, for
-    /// example, is not the endpoint's fault.
+    /// Whether the endpoint itself is at fault, so that another endpoint can be tried at once. A shard without a
+    /// leader, for example, is not the endpoint's fault.
     pub(crate) fn blames_endpoint(&self) -> bool {
         match self {
             ClientError::Transport { .. } | ClientError::Protocol { .. } => true,
@@ -157,7 +157,8 @@ impl ClientError {
         let is_transport = match status.code() {
             // tonic's server returns `Cancelled` when the request's `grpc-timeout` has expired.
             Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled => true,
-            // tonic uses these codes, without a source, for a connection that closes during a stream.
+            // tonic uses these codes for a connection that closes during a stream. Such a status may have no source
+            // error, so its message is checked too.
             Code::Unknown | Code::Internal => {
                 std::error::Error::source(status).is_some() || is_broken_connection(status.message())
             }

@@ -16,7 +16,7 @@ pub struct SeriesExemplars {
 }
 
 impl Client {
-    /// The tenant's metric metadata, by name, up to the cluster's limit.
+    /// Returns the tenant's metric metadata, sorted by name. The cluster limits the number of entries.
     pub async fn metadata(&self, level: ReadLevel) -> Result<Vec<v1::MetricMetadata>, ClientError> {
         let message = |timeout| v1::MetadataRequest {
             read: Some(level.to_proto(timeout)),

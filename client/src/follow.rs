@@ -7,11 +7,11 @@ use quorate_proto::v1;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// The shortest interval, so that a client can't flood its cluster by mistake.
+/// The minimum interval between requests for the members, so that a client can't flood its cluster by mistake.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Fetches the cluster's members at every interval, until the last clone of the client is dropped. The argument
-/// `client` builds a temporary client from the endpoints, because a client that is kept here would keep the endpoints
+/// Fetches the cluster's members at every interval, until the last clone of the client is dropped. The function
+/// `client` builds a temporary client for each request, because a client that this task kept would keep the endpoints
 /// alive forever.
 pub(crate) async fn follow_membership(
     endpoints: Weak<Endpoints>,

@@ -37,8 +37,8 @@ impl Client {
         self.unary_with(AttemptLimit::WholeCall, message, send).await
     }
 
-    /// Evaluates a LogQL metric query at every step of a window. With a step of 0, it is evaluated only at the end of
-    /// the window. The answer has no report of the replicas that were read.
+    /// Evaluates a LogQL metric query at every step of a window. With a step of 0, the query is evaluated only at the
+    /// end of the window. The answer has no report of the replicas that were read.
     pub async fn line_metrics(
         &self,
         logql: &str,
@@ -91,8 +91,8 @@ impl Client {
         Ok(response.await?.nodes)
     }
 
-    /// Stores the given lines that the tenant doesn't have yet. Identical lines must all be in the same call. Requires
-    /// the role `admin`.
+    /// Stores those of the given lines that the tenant doesn't have yet. Identical lines must all be in the same call.
+    /// Requires the role `admin`.
     pub async fn restore_lines(
         &self,
         lines: &v1::RestoreLinesRequest,

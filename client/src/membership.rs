@@ -9,8 +9,9 @@ use quorate_proto::v1::membership_client::MembershipClient;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-/// Each method that changes the membership requires the role `admin@*`, and returns before any replica has moved. It
-/// returns an index in the meta group's log. A status reflects the change once its `meta_index` has reached that index.
+/// Each method that changes the membership requires the role `admin@*`, and returns before any replica has moved. The
+/// result of such a method is the index of the change in the meta group's log. A `MembershipStatus` reflects the change
+/// once its `meta_index` has reached that index.
 impl Client {
     /// The nodes, the placement of replicas, and the moves, as one node sees them.
     pub async fn membership(&self) -> Result<v1::MembershipStatus, ClientError> {
@@ -94,7 +95,8 @@ impl Client {
         .await
     }
 
-    /// Changes the replication factor, or how replicas move.
+    /// Changes settings of the cluster, such as the replication factor, healing, balancing and the number of record
+    /// groups.
     pub async fn set_settings(&self, change: v1::SetSettingsRequest) -> Result<u64, ClientError> {
         self.change_membership(change, |mut stub, request| async move {
             stub.set_settings(request).await

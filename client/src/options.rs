@@ -74,7 +74,7 @@ impl ClientBuilder {
             .fold(self, |builder, endpoint| builder.endpoint(endpoint))
     }
 
-    /// Adds an endpoint with a weight, which every [`Strategy`] but round robin uses.
+    /// Adds an endpoint with a weight. Every [`Strategy`] except round robin uses the weights.
     #[must_use]
     pub fn weighted_endpoint(mut self, endpoint: impl Into<String>, weight: f64) -> Self {
         self.endpoints.push((endpoint.into(), weight));
@@ -99,9 +99,10 @@ impl ClientBuilder {
         self
     }
 
-    /// Encrypts connections as Prometheus's `tls_config` says. Its files are read for each new connection.
+    /// Encrypts connections with settings in the form of Prometheus's `tls_config`. The files that these settings name
+    /// are read for each new connection.
     ///
-    /// All encrypted connections go through the proxy that `HTTPS_PROXY` and `NO_PROXY` name.
+    /// All encrypted connections go through the proxy that `HTTPS_PROXY` names, unless `NO_PROXY` excludes their host.
     #[must_use]
     pub fn tls_config(mut self, config: TlsConfig) -> Self {
         self.tls = Some(config);
@@ -120,7 +121,7 @@ impl ClientBuilder {
         Ok(self)
     }
 
-    /// Like [`strategy`](Self::strategy), but limited to round robin and weighted.
+    /// Like [`strategy`](Self::strategy), but offers only round robin and the weighted strategy.
     #[must_use]
     pub fn policy(self, policy: Policy) -> Self {
         self.strategy(policy.into())
@@ -165,15 +166,15 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the time after which an attempt of a write or status call is abandoned and retried at another endpoint. It
-    /// doesn't apply to queries, because a query that takes longer than this could never finish. Default: 10 s.
+    /// Sets the time after which an attempt of a write or status call is abandoned and retried at another endpoint.
+    /// This timeout doesn't apply to queries, because a slow query could then never finish. Default: 10 s.
     #[must_use]
     pub fn attempt_timeout(mut self, timeout: Duration) -> Self {
         self.attempt_timeout = timeout;
         self
     }
 
-    /// The time to open a connection. Default: 2 s.
+    /// Sets the timeout for opening a connection. Default: 2 s.
     #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connect_timeout = timeout;

@@ -15,7 +15,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between lines of progress if stderr is not a terminal.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Returns when `goal` is reached. Nodes that haven't applied the meta group's log up to `meta_index` are ignored.
+/// Waits until `goal` is reached. Fails on Ctrl-C, if a request fails, or if somebody has cancelled the goal. Responses
+/// from nodes that haven't applied the meta group's log up to `meta_index` are ignored.
 pub(super) async fn until(client: &Client, goal: &Goal, meta_index: u64) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt()).context("can't handle Ctrl-C")?;
     let mut display = Display::default();

@@ -40,7 +40,8 @@ impl<R: Read> SpanFile<R> {
         }
     }
 
-    /// Reads the next value. Returns the number of the line at which it begins, and its spans.
+    /// Reads the next JSON value. Returns the number of the line at which the value begins, and the value's spans.
+    /// Returns `None` at the end of the file.
     pub(super) fn next(&mut self) -> anyhow::Result<Option<(usize, DecodedSpans)>> {
         if !self.skip_space()? {
             return Ok(None);
@@ -91,7 +92,7 @@ impl<R: Read> SpanFile<R> {
     }
 }
 
-/// Recognizes the format by the fields of the value.
+/// Decodes the spans of a JSON value. The format is recognized by the value's fields.
 fn decode(value: &str) -> anyhow::Result<DecodedSpans> {
     let read = |format: SpanFormat| Ok(format.decode(value.as_bytes(), &NO_LIMITS, MAX_MEMORY_BYTES)?);
     if value.starts_with('[') {
@@ -112,15 +113,16 @@ fn decode(value: &str) -> anyhow::Result<DecodedSpans> {
     }
 }
 
-/// Whether the first trace id is in base64, as Tempo writes it. Only the base64 form of 16 bytes ends with `==`.
+/// Whether the first trace id is in base64, as Tempo writes it. The base64 form of a 16-byte id ends with `==`, and the
+/// hexadecimal form never does.
 fn has_base64_ids(value: &str) -> bool {
     let after_key = value.split_once("\"traceId\"").map(|(_, rest)| rest);
     let id = after_key.and_then(|rest| rest.split('"').nth(1));
     id.is_some_and(|id| id.ends_with("=="))
 }
 
-/// Turns a trace from the APIs of Tempo or Jaeger into OTLP's JSON. This works on the text, because a parsed tree would
-/// take many times its size.
+/// Turns a trace from the APIs of Tempo or Jaeger into OTLP's JSON. This edits the text, because a parsed tree would
+/// take many times as much memory as the text.
 fn as_otlp(mut value: &str) -> anyhow::Result<String> {
     for wrapper in WRAPPERS {
         if value.starts_with('{') {

@@ -1,4 +1,5 @@
-//! The spans of a trace as a tree. Nothing here recurses, because a trace may be one long chain.
+//! The spans of a trace as a tree. No function here is recursive, because a trace may be one long chain of spans, which
+//! would overflow the stack.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -18,7 +19,7 @@ pub(super) enum Root {
 
 /// The relations between spans, which are identified by their indexes.
 pub(super) struct Tree {
-    /// The spans at the top of the tree. Real roots come first, and each kind is ordered by start time.
+    /// The spans at the top of the tree, ordered by their kind of `Root` and then by start time.
     pub(super) roots: Vec<usize>,
     pub(super) root_kind: Vec<Option<Root>>,
     /// The children of each span, ordered by start time.
@@ -137,7 +138,7 @@ mod tests {
     #[derive(Deserialize)]
     struct Case {
         name: String,
-        /// The id, the parent's id or 0, the start and the end.
+        /// For each span: its id, its parent's id or 0, its start and its end.
         spans: Vec<[u64; 4]>,
         /// The spans on the critical path. Their intervals are ignored here, because only the web UI shows them.
         path: BTreeMap<u64, IgnoredAny>,

@@ -14,13 +14,14 @@ use crate::print::counted;
 use crate::print::one_line;
 use crate::time_range::{show_duration_ns, show_time_ns};
 
-/// The minimum number of siblings with the same service and name that are folded.
+/// The minimum number of siblings with the same service and name that are folded. Folding shows the longest of these
+/// spans as usual, and all others in one shared row.
 const MIN_FOLDED: usize = 5;
 /// The maximum number of indentation levels. Deeper spans are not indented further, and show their depth as a number.
 const MAX_INDENTED_LEVELS: usize = 10;
 /// How many failed spans are listed with their messages.
 const MAX_LISTED_ERRORS: usize = 5;
-/// The columns for a duration, and for the mark of an error with the spaces around it.
+/// The width of a duration, in characters. `MARK_WIDTH` is the width of an error mark with the spaces around it.
 const DURATION_WIDTH: usize = 8;
 const MARK_WIDTH: usize = 3;
 
@@ -226,7 +227,7 @@ impl Waterfall<'_> {
         cells.into_iter().collect()
     }
 
-    /// Escapes a text, and shortens it to `room` characters.
+    /// Escapes a text. Unless `style.all` is set, also shortens the text to `room` characters.
     fn fitted(&self, text: &str, room: usize) -> String {
         // Enforce a minimum width. In a narrow terminal, a wrapped line is better than a line without a name.
         let room = room.max(2 * MAX_INDENTED_LEVELS + 30);
@@ -266,8 +267,8 @@ impl Waterfall<'_> {
     }
 }
 
-/// Returns why a span has failed. That is the first of these that it has: its status message, its last exception, or
-/// its HTTP status. The result may be empty.
+/// Returns why a span has failed: its status message if it has one, otherwise its last exception, and otherwise its
+/// HTTP status. The result is empty if the span has none of them.
 fn reason(span: &Span) -> String {
     if !span.status_message.is_empty() {
         return span.status_message.to_string();

@@ -39,7 +39,8 @@ pub fn printed(result: io::Result<()>) -> anyhow::Result<()> {
     }
 }
 
-/// Writes a line to stderr, for everything that isn't output. A closed stderr is not an error.
+/// Writes a line to stderr. This is for messages that aren't part of a command's output. A closed stderr is not an
+/// error.
 pub fn note(line: impl Display) {
     let _unread = writeln!(io::stderr(), "{}", escaped(&line.to_string()));
 }

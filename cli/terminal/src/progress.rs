@@ -49,8 +49,8 @@ impl Progress {
         self.show_at(done, share, "");
     }
 
-    /// Shows that `done` samples, a `share` of the total, are finished. `position` describes the current position and
-    /// may be empty.
+    /// Shows that `done` samples are finished. `share` is the finished fraction of the total, if it is known.
+    /// `position` describes the current position and may be empty.
     pub fn show_at(&mut self, done: u64, share: Option<f64>, position: &str) {
         if self.is_due() {
             let rate = done as f64 / self.started.elapsed().as_secs_f64();
@@ -64,7 +64,8 @@ impl Progress {
         self.shown.elapsed() >= if self.on_terminal { PROGRESS.0 } else { PROGRESS.1 }
     }
 
-    /// Shows that a `share` of the work is finished, which `text` describes.
+    /// Shows `text`, with a bar for `share`, the finished fraction of the work. Does nothing if the last update was too
+    /// recent.
     pub fn show_text(&mut self, share: Option<f64>, text: &str) {
         if !self.is_due() {
             return;

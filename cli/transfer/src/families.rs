@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 use quorate_client::{Client, MetricMetadata};
 use quorate_ingest::{MetadataField, TextDescription};
 
-/// The number of families in one request.
+/// The maximum number of families in one request.
 const REQUEST_FAMILIES: usize = 1_000;
 
-/// The metric types, by number, whose series names have a suffix after the family name.
+/// The metric types whose series names have a suffix after the family name: counter and info, each as its number and
+/// its suffix.
 const SUFFIXED: [(i32, &str); 2] = [(1, "_total"), (6, "_info")];
 
 /// Metadata by metric name.
 #[derive(Debug, Default)]
 pub struct Families {
-    /// The family that is being described, until its first sample or the next family.
+    /// The family whose metadata lines are being read. It is complete when its first sample or the next family follows.
     current: Option<MetricMetadata>,
     complete: BTreeMap<String, MetricMetadata>,
 }
@@ -40,9 +41,9 @@ impl Families {
         }
     }
 
-    /// Records the metric name of a sample, which completes the current family. A family whose series have a suffix is
-    /// renamed after them. For example, the OpenMetrics counter `requests` becomes `requests_total`, because clients
-    /// look its metadata up under the name of the series.
+    /// Records the metric name of a sample, which completes the current family. A counter or info family takes the name
+    /// of its series, including the suffix. For example, the OpenMetrics counter `requests` becomes `requests_total`,
+    /// because clients look its metadata up under the name of the series.
     pub fn sample(&mut self, metric: &str) {
         let Some(current) = &mut self.current else {
             return;
@@ -68,7 +69,7 @@ impl Families {
         self.complete.len()
     }
 
-    /// Stores and clears the complete families. With `at_end`, the current one is included.
+    /// Stores and clears the complete families. If `at_end` is set, the current family is stored too.
     pub async fn store(&mut self, client: &Client, at_end: bool) -> anyhow::Result<()> {
         if at_end {
             self.complete();

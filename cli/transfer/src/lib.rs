@@ -1,4 +1,4 @@
-//! Imports samples into a cluster and exports them from it. An interrupted run of either resumes.
+//! Imports samples into a cluster and exports them from it. An interrupted import or export can be resumed.
 
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 

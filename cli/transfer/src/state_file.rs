@@ -23,7 +23,8 @@ impl StateFile {
     }
 
     /// Chooses a writable path before the work starts. That is the given path if there is one, and otherwise the first
-    /// writable path in `candidates`.
+    /// writable path in `candidates`. Fails if the given path isn't writable. If no candidate is writable, the state
+    /// isn't saved.
     pub fn choose(
         given: Option<&Path>,
         candidates: impl IntoIterator<Item = Option<PathBuf>>,
@@ -41,7 +42,7 @@ impl StateFile {
         })
     }
 
-    /// The file's path. Without one, an interrupted command starts over.
+    /// Returns the file's path. `None` means that nothing is saved, so an interrupted command starts over.
     pub fn path(&self) -> Option<&Path> {
         self.path.as_deref()
     }
@@ -104,8 +105,8 @@ pub(crate) fn beside(source: &Path, suffix: &str) -> PathBuf {
     source.with_file_name(name)
 }
 
-/// Returns a path in the user's state directory. It includes a hash of `source`, so that files with the same name don't
-/// collide.
+/// Returns a path in the user's state directory, or `None` if neither `XDG_STATE_HOME` nor `HOME` is an absolute path.
+/// The file name includes a hash of `source`, so that sources with the same name don't collide.
 pub fn in_state_dir(source: &Path, suffix: &str) -> Option<PathBuf> {
     let folder = |name: &str| {
         std::env::var_os(name)

@@ -19,7 +19,7 @@ const REQUEST_DOCUMENTS: usize = 2_000;
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 const PATH: &str = "/_bulk?filter_path=items.*.status,items.*.error";
 
-/// A document with its action.
+/// A document together with its action line, in the form that the body of a `_bulk` request has.
 #[derive(Debug)]
 pub struct Document(String);
 

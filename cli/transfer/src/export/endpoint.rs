@@ -12,7 +12,8 @@ use quorate_outgoing::{Client, Error, HttpConfig, MaskedUrl, Request, Response};
 use quorate_proto::with_causes;
 use quorate_terminal::progress::warn;
 
-/// Attempts per request before the export fails. The pauses between them add up to between one and two minutes.
+/// The maximum number of attempts per request before the export fails. The pauses between the attempts add up to
+/// between one and two minutes.
 pub(super) const MAX_ATTEMPTS: u32 = 10;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
 /// The longest `Retry-After` that is honoured.
@@ -113,7 +114,8 @@ impl Attempts {
         }
     }
 
-    /// Reports a failure and waits, at least for `wait`. After the last attempt, returns the error instead.
+    /// Prints a warning about a failed attempt, and backs off. The pause lasts at least `wait`, the server's
+    /// `Retry-After`, which is capped at `LONGEST_WAIT`. After the last attempt, returns the error instead.
     pub(super) async fn pause(&mut self, error: anyhow::Error, wait: Option<Duration>) -> anyhow::Result<()> {
         let pause = self.retries.next_pause();
         if let Some(max) = self.max.filter(|max| self.retries.failures() == *max) {

@@ -41,7 +41,7 @@ impl Family {
         METRIC_TYPES.get(position).copied()
     }
 
-    /// Whether OpenMetrics allows exemplars at the series of this metric.
+    /// Whether OpenMetrics allows the series of this metric to have exemplars.
     pub(super) fn has_exemplars(&self, metric: &str) -> bool {
         match self.type_name() {
             Some("counter") => metric.ends_with("_total"),
@@ -90,8 +90,8 @@ fn family_of(
         _ => return (described.to_owned(), Some(meta.clone())),
     };
     let name = described.strip_suffix(suffix).unwrap_or(described);
-    // The metric keeps its type only if its name has the type's suffix, and no other metric has the name of its family.
-    // Otherwise it becomes a family of its own, with the type `unknown`.
+    // A counter or an info metric keeps its type only if its name has the type's suffix, and no other metric has the
+    // name of its family. Otherwise it becomes a family of its own, with the type `unknown`.
     if !name.is_empty() && metric != name && !names.contains(name) {
         return (name.to_owned(), Some(meta.clone()));
     }

@@ -101,8 +101,8 @@ impl Destination {
         Ok(())
     }
 
-    /// Makes everything that was added durable. Returns whether a resumed run may skip this data, which is `false` if
-    /// any samples were refused.
+    /// Makes everything that was added durable, and updates `checkpoint` if the destination is a file. Returns whether
+    /// a resumed run may skip this data. That isn't the case if the cluster has refused any samples.
     pub async fn sync(&mut self, checkpoint: &mut Checkpoint) -> anyhow::Result<bool> {
         match &mut self.0 {
             Sink::Text(writer, file, _) => {
@@ -118,8 +118,8 @@ impl Destination {
         }
     }
 
-    /// Completes the export, and fails if the cluster has refused samples. It also fails if a text file lacks native
-    /// histograms, unless `may_lack_histograms` is set.
+    /// Completes the export, and fails if the cluster has refused samples. Also fails if native histograms had to be
+    /// left out of a text file, unless `may_lack_histograms` is set.
     pub fn finish(self, may_lack_histograms: bool) -> anyhow::Result<()> {
         match self.0 {
             Sink::Text(mut writer, file, path) => {

@@ -16,29 +16,29 @@ use crate::state_file::StateFile;
 /// The maximum number of distinct series that are counted. It is limited because each counted series takes memory.
 const COUNTED_SERIES: usize = 1_000_000;
 
-/// The state file, JSON.
+/// The content of the state file, which is JSON.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct State<P> {
-    /// A hash of the cluster, the tenant and the flags, so that a different export doesn't resume from this state. The
-    /// flags are hashed because they may contain a password.
+    /// A hash of the cluster, the tenant and the flags, so that a different export doesn't resume from this state. Only
+    /// a hash is stored, because the flags may contain a password.
     pub(super) export: u64,
     /// The time range of the first run, which is saved so that `now` means the same time after a resume. The start is
     /// moved forward to the first samples.
     pub(super) start_ms: i64,
     pub(super) end_ms: i64,
-    /// The samples that all runs have exported.
+    /// The number of samples that all runs have exported.
     pub(super) samples: u64,
     pub(super) position: P,
 }
 
-/// One run of an export. `P` is its position.
+/// One run of an export. `P` is the type of the position from which the export can be resumed.
 pub(super) struct Job<P> {
     pub(super) source: Source,
     pub(super) state: State<P>,
     state_file: StateFile,
     /// The progress display, or `None` if it would be mixed with the output.
     progress: Option<Progress>,
-    /// Samples that earlier runs have exported.
+    /// The number of samples that earlier runs have exported.
     pub(super) samples_before: u64,
     /// Hashes of the series of this run.
     series: HashSet<u64>,

@@ -41,9 +41,9 @@ pub struct Export<'a> {
     pub id: u64,
     /// The series to export.
     pub source: Source,
-    /// The time of the first sample to export, in Unix milliseconds.
+    /// The start of the time range to export, inclusive, in Unix milliseconds.
     pub start_ms: i64,
-    /// The time of the last sample to export, in Unix milliseconds.
+    /// The end of the time range to export, inclusive, in Unix milliseconds.
     pub end_ms: i64,
     /// Where progress is saved, if not at a default path.
     pub state_path: Option<&'a Path>,
@@ -103,7 +103,7 @@ impl Export<'_> {
             Ok(exemplars) => job.end(Ok(())).map(|()| exemplars)?,
             Err(error) => {
                 return match error.downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
-                    // The reader has closed the pipe, as `head` does.
+                    // A reader that has closed the pipe, as `head` does, is not an error.
                     Some(std::io::ErrorKind::BrokenPipe) if is_stdout => Ok(()),
                     Some(_) => job.end(Err(error.context(failure()))),
                     None => job.end(Err(error)),
@@ -157,7 +157,8 @@ impl Export<'_> {
     }
 }
 
-/// Reports skipped start timestamps. They don't make the export fail.
+/// Prints a note if the exported series have start timestamps, which the format `form` can't represent. The export
+/// doesn't fail because of them.
 async fn note_start_timestamps<P: Serialize>(job: &Job<P>, form: &str) {
     if job.source.selects_start_timestamps() {
         return;

@@ -40,7 +40,7 @@ pub(super) struct Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    /// Continues after what has been `written`.
+    /// Returns a writer that continues a text. `written` describes what the text already has.
     pub(super) fn new(out: W, exemplars: Exemplars, written: Written) -> Writer<W> {
         Writer {
             out,
@@ -74,7 +74,7 @@ impl<W: Write> Writer<W> {
                 continue;
             }
             write!(self.out, "{labels} {} {}", number(*value), seconds(*timestamp_ms))?;
-            // An exemplar is attached to the first sample at or after its timestamp.
+            // An exemplar is attached to the first sample at or after its timestamp that doesn't have an exemplar yet.
             let exemplar = exemplars
                 .as_mut()
                 .and_then(|waiting| waiting.pop_front_if(|exemplar| exemplar.timestamp <= *timestamp_ms));

@@ -6,17 +6,17 @@ use std::ops::RangeInclusive;
 use quorate_client::{LabelSet, SeriesData};
 use serde::{Deserialize, Serialize};
 
-/// The memory limit of a piece. Pieces are planned for half of it.
+/// The memory limit of a piece. Pieces are planned to take half of this limit.
 pub(super) const PIECE_BYTES: f64 = (64 << 20) as f64;
 /// The size limit of the metric names in a piece's selector.
 const NAMES_BYTES: usize = 8 << 10;
-/// The length below which splitting a piece with one metric no longer reduces its number of series. The labels of such
-/// a piece don't count towards its size, because splitting can't save them.
+/// If a piece has one metric and covers less time than this, splitting it no longer reduces its number of series. The
+/// labels of such a piece don't count towards its size, because splitting wouldn't reduce their memory.
 const SHORT_MS: i64 = 60_000;
 /// The overhead of an allocation, including its pointer and lengths.
 const ALLOCATION_BYTES: usize = 40;
-/// The factor by which a size estimate is reduced when a metric turns out to be smaller than estimated. Estimates fall
-/// slowly, because reading a piece that turns out too large is wasted work.
+/// If a metric turns out to be smaller than estimated, its estimate falls, but not below this fraction of the previous
+/// estimate. Estimates fall slowly, because reading a piece that turns out too large is wasted work.
 const DECAY: f64 = 0.75;
 
 /// The samples of some metrics in a time range.
@@ -56,7 +56,7 @@ fn labels_bytes(labels: &LabelSet) -> usize {
     size_of::<SeriesData>() + pairs.sum::<usize>()
 }
 
-/// What is left to read. The pieces of a metric follow each other in order of time.
+/// The metrics and times that are left to read. The pieces of a metric are read in time order.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     metrics: VecDeque<String>,
@@ -64,12 +64,13 @@ pub(super) struct Plan {
     end_ms: i64,
     /// The start of the first metric's next piece.
     next_ms: i64,
-    /// The estimated size of each metric over the whole time range. A missing entry means 0.
+    /// The estimated size of each metric over the whole time range, in bytes. A missing entry means 0.
     expected: HashMap<String, f64>,
 }
 
 impl Plan {
-    /// Starts on these metrics and this time range. Metrics that were in the previous range keep their size estimates.
+    /// Resets the plan to read these metrics in this time range. Metrics that were in the previous range too keep their
+    /// size estimates.
     pub(super) fn begin(&mut self, metrics: Vec<String>, times_ms: &RangeInclusive<i64>) {
         let known = |metric: &String| self.expected.remove_entry(metric);
         self.expected = metrics.iter().filter_map(known).collect();
@@ -91,7 +92,7 @@ impl Plan {
         }
     }
 
-    /// How many metrics are left, including a fraction of the current one.
+    /// Returns how many metrics are left. A metric that is partly read counts as a fraction.
     pub(super) fn left(&self) -> f64 {
         self.metrics.len() as f64 - (self.next_ms - self.start_ms) as f64 / self.length_ms()
     }
@@ -122,7 +123,8 @@ impl Plan {
         Some(piece)
     }
 
-    /// Makes the next piece at most half as large as `piece`.
+    /// Notes that `piece` was too large to read. Raises the estimates of its metrics, so that the next piece is at most
+    /// half as large.
     pub(super) fn too_large(&mut self, piece: &Piece) {
         let min_bytes = PIECE_BYTES / piece.metrics.len() as f64 / self.share_of(piece);
         for metric in &piece.metrics {
@@ -168,8 +170,8 @@ impl Plan {
 mod tests {
     use super::*;
 
-    /// Runs a plan whose metrics have the given bytes per millisecond. Returns the pieces that fit, and the number that
-    /// didn't.
+    /// Runs a plan whose metrics have the given bytes per millisecond. Returns the pieces that were small enough, and
+    /// the number of pieces that were too large.
     fn walk(plan: &mut Plan, bytes_per_ms: impl Fn(&str) -> f64) -> (Vec<Piece>, usize) {
         let mut pieces = Vec::new();
         let mut wasted = 0;

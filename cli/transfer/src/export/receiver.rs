@@ -18,7 +18,7 @@ const BEHIND: &str = "the receiver has newer samples. Prometheus accepts older o
 /// A remote-write endpoint. Requests are sent one at a time, so that each series stays in order.
 pub(super) struct Receiver {
     endpoint: Endpoint,
-    /// Whether a request has succeeded. From then on, connection errors are retried.
+    /// Whether any request has succeeded. Connection errors are retried only after the first success.
     known: bool,
 }
 
@@ -26,7 +26,7 @@ pub(super) struct Receiver {
 enum Failure {
     /// The connection failed.
     Unreachable(anyhow::Error),
-    /// The request was not accepted. It can be retried, after the given time if there is one.
+    /// The request was not accepted. It can be retried. The duration, if any, is how long the receiver asks to wait.
     Throttled(anyhow::Error, Option<Duration>),
     /// Like `Throttled`, but the request may have been accepted.
     Transient(anyhow::Error, Option<Duration>),
@@ -44,9 +44,11 @@ impl Receiver {
         })
     }
 
-    /// Sends a `prometheus.WriteRequest`. `in_doubt` says whether the receiver may already have this request, and is
-    /// set after an attempt with an unknown outcome. Returns `false` if the request is in doubt and is rejected as out
-    /// of order, because that is how Prometheus responds to a repeated request.
+    /// Sends a `prometheus.WriteRequest`, with retries. `in_doubt` says whether the receiver may already have this
+    /// request. This function sets it after an attempt with an unknown outcome.
+    ///
+    /// Returns `true` if the request was accepted. Returns `false` if the request is in doubt and is rejected as out of
+    /// order, because that is how Prometheus responds to a repeated request.
     pub(super) async fn send(&mut self, request: &[u8], in_doubt: &mut bool) -> anyhow::Result<bool> {
         let body = Bytes::from(snap::raw::Encoder::new().compress_vec(request)?);
         let mut attempts = Attempts::new(Some(MAX_ATTEMPTS));

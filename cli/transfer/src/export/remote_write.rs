@@ -126,8 +126,8 @@ impl Run<'_> {
 /// Splits a series into runs of one sample type, in time order.
 ///
 /// This is needed because Prometheus 2 stores a request's samples type by type, and drops samples that end up out of
-/// order that way. It treats an empty float histogram, such as a stale marker, as an integer histogram. So empty
-/// histograms form separate runs.
+/// order that way. Prometheus 2 also treats an empty float histogram, such as a stale marker, as an integer histogram.
+/// So empty histograms form separate runs.
 pub(super) fn runs(series: &SeriesData) -> impl Iterator<Item = Run<'_>> {
     let mut timestamps_ms = &series.timestamps_ms[..];
     let mut values = &series.values[..];

@@ -14,7 +14,7 @@ use quorate_terminal::progress::warn;
 use super::openmetrics::{Exemplars, quoted};
 use super::pieces::{PIECE_BYTES, Piece, Plan};
 
-/// One hour. Prometheus rejects samples that are older than its newest one by more than this.
+/// One hour. Prometheus rejects samples that are more than an hour older than its newest sample.
 const HOUR_MS: i64 = 3_600_000;
 /// The number of consecutive failed queries after which the export fails.
 const MAX_ATTEMPTS: u32 = 8;
@@ -35,8 +35,8 @@ pub(super) fn hour_around(time_ms: i64) -> RangeInclusive<i64> {
     hours_from(time_ms - time_ms.rem_euclid(HOUR_MS), 1, i64::MAX)
 }
 
-/// Returns the range from `start_ms` to the end of `hours` clock hours, counting the hour that contains `start_ms`. The
-/// range ends at `end_ms` at the latest.
+/// Returns a range that begins at `start_ms` and covers `hours` clock hours, the first of which is the hour that
+/// contains `start_ms`. The range ends at `end_ms` at the latest.
 fn hours_from(start_ms: i64, hours: i64, end_ms: i64) -> RangeInclusive<i64> {
     start_ms..=end_ms.min((start_ms.div_euclid(HOUR_MS) + hours) * HOUR_MS - 1)
 }
@@ -56,8 +56,8 @@ impl Source {
         })
     }
 
-    /// Finds the first hour in the range that may have samples, and the metrics of that hour. The search doubles the
-    /// queried range for as long as it is empty, and then bisects it down to one hour.
+    /// Finds the first hour in `times_ms` that may have samples, and the metrics of that hour. The search doubles the
+    /// length of the queried range until a query finds metrics, and then bisects that range down to one hour.
     pub(super) async fn first_hour(
         &self,
         times_ms: RangeInclusive<i64>,
@@ -206,7 +206,7 @@ impl Source {
         Ok(Some(all))
     }
 
-    /// Returns all exemplars at these times. Their number is bounded by `max_exemplars_per_shard`.
+    /// Returns all exemplars in the time range. Their number is bounded by `max_exemplars_per_shard`.
     pub(super) async fn exemplars(&self, times_ms: &RangeInclusive<i64>) -> anyhow::Result<Exemplars> {
         let failure = "can't read the exemplars";
         match self.query_exemplars(times_ms, "").await {
@@ -278,7 +278,9 @@ fn describe(piece: &Piece) -> String {
 struct Failures(u32);
 
 impl Failures {
-    /// Returns `Ok` if the query should be retried. If `can_be_cut` is true, the retry will use a smaller piece.
+    /// Handles a failed query. Returns `Ok`, after any backoff, if the query should be retried. `can_be_cut` says
+    /// whether the caller will retry with a smaller query. A query that has exceeded a limit is retried only in that
+    /// case.
     async fn retry(&mut self, error: ClientError, can_be_cut: bool) -> anyhow::Result<()> {
         if error.code() == Some(ErrorCode::QueryLimit) {
             anyhow::ensure!(

@@ -1,9 +1,9 @@
 //! Exports samples by remote write. The export proceeds hour by hour, because Prometheus rejects samples that are more
 //! than an hour older than its newest sample.
 //!
-//! Prometheus also rejects a request that it receives twice. So before each request, the position is saved together
-//! with the request's last series. A resumed run ends its first request at the same series. If that request is rejected
-//! as a repeat, the receiver already has all of its samples.
+//! Prometheus also rejects a request that it has already received. So before each request, the position is saved
+//! together with the request's last series. A resumed run ends its first request at the same series. If that request is
+//! rejected as a repeat, the receiver already has all of its samples.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -28,14 +28,14 @@ use super::source::hour_around;
 pub(super) struct Position {
     /// The piece that is being sent. All earlier pieces have been delivered.
     piece: Option<Piece>,
-    /// The last pass and series of that piece that were delivered.
+    /// The position within that piece up to which samples were delivered.
     sent: Option<SavedCursor>,
-    /// The last pass and series that may have been delivered, if later than `sent`.
+    /// The position up to which samples may have been delivered, if it is later than `sent`.
     in_doubt: Option<SavedCursor>,
 }
 
-/// A position within a piece: the number of a pass, and the labels of a series. A piece is sent in passes, and each
-/// pass has the next run of samples of every series.
+/// A position within a piece: the number of a pass, and the labels of a series. A piece is sent in passes over its
+/// series, and each pass sends the next `Run` of every series.
 type Cursor<'a> = (usize, &'a LabelSet);
 type SavedCursor = (usize, Vec<(String, String)>);
 
@@ -46,7 +46,7 @@ fn saved((pass, labels): Cursor<'_>) -> SavedCursor {
     (pass, labels.collect())
 }
 
-/// Whether a cursor is at or before a saved one.
+/// Whether a cursor is at or before the saved cursor `end`. Returns false if there is no `end`.
 fn is_within((pass, labels): Cursor<'_>, end: Option<&SavedCursor>) -> bool {
     end.is_some_and(|(last_pass, last)| (pass, labels) <= (*last_pass, &LabelSet::from_iter(last.clone())))
 }
@@ -215,7 +215,7 @@ impl Export<'_> {
         Ok(())
     }
 
-    /// Sends the metadata of the metrics that are new to this run.
+    /// Sends the metadata of these metrics, except for metadata that this run has already sent.
     async fn describe(&mut self, metrics: &[String]) -> anyhow::Result<()> {
         let mut body = Body::default();
         for meta in metrics

@@ -51,8 +51,8 @@ fn tail_of(file: &File, bytes: u64) -> std::io::Result<u64> {
     Ok(xxh3_64(&tail))
 }
 
-/// Writes everything from the job's position on. If `out` is a `file`, the position is saved after each piece. Returns
-/// the number of skipped exemplars.
+/// Writes everything from the job's position on. `file` is the file that `out` writes to, if it is a regular file. In
+/// that case, the position is saved after each piece. Returns the number of skipped exemplars.
 pub(super) async fn export(
     job: &mut Job<Position>,
     out: impl Write,

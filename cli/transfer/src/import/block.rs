@@ -55,8 +55,8 @@ struct Downsample {
 }
 
 impl BlockMeta {
-    /// Adds the block's external labels that a series lacks. Without them, the series of different servers would be
-    /// merged.
+    /// Adds each external label of the block to a series' `labels`, unless the series has a label of that name. Without
+    /// the external labels, the series of different servers would be merged.
     pub(super) fn add_external_labels(&self, labels: &mut Vec<(String, String)>) {
         // Labels that begin with `__` are skipped, because Mimir keeps the tenant and the compactor's shard in them.
         for (name, value) in self
@@ -228,7 +228,8 @@ impl Block {
         let mut chunk_ref = 0u64;
         let mut previous_ms = 0i64;
         for number in 0..cursor.uvarint()? {
-            // The first chunk's values are absolute, and the others are deltas.
+            // The start time and the reference of the first chunk are absolute. Those of later chunks are deltas from
+            // the previous chunk.
             let (min_ms, length_ms) = match number {
                 0 => (cursor.varint()?, cursor.uvarint()?),
                 _ => (
@@ -401,7 +402,7 @@ fn read_up_to(file: &File, buffer: &mut [u8], offset: u64) -> anyhow::Result<usi
     Ok(read)
 }
 
-/// The deleted time ranges of each series.
+/// Reads the deleted time ranges of each series, keyed by the series' reference.
 fn read_tombstones(path: &Path) -> anyhow::Result<HashMap<u64, Vec<(i64, i64)>>> {
     let bytes = match std::fs::read(path) {
         Ok(bytes) => bytes,

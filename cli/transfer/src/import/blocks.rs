@@ -37,7 +37,7 @@ impl Import {
                 show_time_ms(newest)
             ));
         }
-        // A block's end is exclusive.
+        // A block's `max_time` is exclusive.
         let (blocks, skipped): (Vec<_>, Vec<_>) = blocks.into_iter().partition(|(_, meta)| {
             meta.max_time > *self.wanted_ms.start() && meta.min_time <= *self.wanted_ms.end()
         });
@@ -58,7 +58,8 @@ impl Import {
             let refused = self.sender.totals.refused();
             let read = self.block(path, meta).await?;
             self.sender.drain().await?;
-            // A block with rejected samples is not marked as done, so that the next run stores them or fails again.
+            // A block with rejected samples is not marked as done. So the next run sends these samples again, and
+            // either stores them or fails again.
             if read.is_ok() && self.sender.totals.refused() == refused {
                 self.state.blocks.insert(meta.ulid.clone());
             }

@@ -51,7 +51,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Checks the CRC-32C that follows `body`.
+/// Fails unless `crc`, which follows `body` in the file, is the CRC-32C of `body`.
 pub(super) fn check(body: &[u8], crc: u32) -> anyhow::Result<()> {
     ensure!(
         crc32c::crc32c(body) == crc,

@@ -68,8 +68,8 @@ impl Source {
 
 /// Imports the samples within `wanted_ms`, and fails if any is refused.
 ///
-/// Progress is saved at `state_path`, or at a default path. The names `cluster` and `tenant` are saved with it, so that
-/// an import to another destination doesn't resume from it.
+/// Progress is saved at `state_path`, or at a default path. The names `cluster` and `tenant` are saved too, so that an
+/// import to another destination doesn't resume from this progress.
 pub async fn run(
     source: Source,
     wanted_ms: RangeInclusive<i64>,
@@ -159,7 +159,7 @@ struct Import {
     state_file: StateFile,
     /// The times of the samples to import.
     wanted_ms: RangeInclusive<i64>,
-    /// The number of samples outside that range.
+    /// The number of samples outside `wanted_ms`.
     skipped: u64,
     /// The number of acknowledged samples when the state was last saved.
     saved: u64,
@@ -226,7 +226,8 @@ impl Import {
             if ended {
                 return Ok(());
             }
-            // Don't advance past rejected samples, so that the next run stores them or fails again.
+            // Don't save a position beyond rejected samples. So the next run sends these samples again, and either
+            // stores them or fails again.
             if self.sender.totals.refused() == 0 {
                 self.state.text = Some(reader.position());
                 self.save()?;

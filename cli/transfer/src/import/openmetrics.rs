@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::families::Families;
 
-/// Longest line, in bytes.
+/// The maximum length of a line, in bytes.
 const MAX_LINE_BYTES: u64 = 1 << 20;
 
 const OLD_MAC: &str =
@@ -46,7 +46,8 @@ pub(super) struct Reader<R> {
     read: Xxh3,
     /// Whether a `# EOF` has been read, and no sample or metadata has followed it.
     complete: bool,
-    /// Whether the last line contains carriage returns.
+    /// Whether the last line that was read has a carriage return before its end, which suggests the line endings of an
+    /// old Mac.
     old_mac: bool,
     /// The metadata read so far.
     pub(super) families: Families,

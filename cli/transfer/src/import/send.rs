@@ -1,4 +1,4 @@
-//! Sends imported samples through the client's write stream, a bounded number of messages at a time.
+//! Sends imported samples through the client's write stream, with a bounded number of messages in flight.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -6,9 +6,9 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use anyhow::Context as _;
 use quorate_client::{Client, Exemplar, Histogram, PendingWrite, Series, WriteResult, WriteStream};
 
-/// Samples in one message.
+/// The maximum number of float samples in one message.
 const MESSAGE_SAMPLES: usize = 10_000;
-/// The number of native histograms in one message. It is lower than for floats, because histograms are larger.
+/// The maximum number of native histograms in one message. It is lower than for floats, because histograms are larger.
 const MESSAGE_HISTOGRAMS: usize = 200;
 /// The maximum number of unacknowledged messages.
 const IN_FLIGHT: usize = 8;
@@ -16,11 +16,11 @@ const IN_FLIGHT: usize = 8;
 /// The outcomes of the samples that were sent.
 #[derive(Debug, Default)]
 pub struct Totals {
-    /// Samples that were new.
+    /// The number of samples that were new.
     pub stored: u64,
-    /// Samples that the cluster had already.
+    /// The number of samples that the cluster already had.
     pub duplicates: u64,
-    /// For each reason, the number of rejected samples and the first of them.
+    /// For each reason, the number of rejected samples and a description of the first such sample.
     pub refused: BTreeMap<String, (u64, String)>,
 }
 
@@ -30,7 +30,7 @@ impl Totals {
         self.stored + self.duplicates + self.refused()
     }
 
-    /// Samples that were refused.
+    /// The number of samples that were refused.
     pub fn refused(&self) -> u64 {
         self.refused.values().map(|(samples, _)| samples).sum()
     }
@@ -47,7 +47,7 @@ impl Totals {
         text
     }
 
-    /// Advice for each rejection reason whose message doesn't include any.
+    /// Returns advice for the rejections that have occurred, except for reasons whose message already includes advice.
     pub fn advice(&self) -> impl Iterator<Item = &'static str> {
         self.refused.keys().filter_map(|reason| match reason.as_str() {
             "too_old" => Some(
@@ -87,7 +87,7 @@ pub struct Sender {
     /// The weight of `message`. A float or an exemplar counts as 1, and a histogram counts as `MESSAGE_SAMPLES /
     /// MESSAGE_HISTOGRAMS`.
     samples: usize,
-    /// The series in `message`, by hash.
+    /// The hashes of the labels of the series in `message`.
     gathered: HashSet<u64>,
     waiting: VecDeque<(PendingWrite, HashSet<u64>)>,
     /// The outcomes so far.

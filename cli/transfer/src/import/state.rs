@@ -13,7 +13,7 @@ use crate::state_file::{StateFile, beside, in_state_dir};
 const VERSION: u32 = 1;
 const SUFFIX: &str = ".quorate-import";
 
-/// The state file, JSON.
+/// The content of the state file, which is JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct State {
     version: u32,
@@ -27,7 +27,8 @@ pub(super) struct State {
     pub(super) block: Option<String>,
     /// The number of that block's series that are completely stored.
     pub(super) done: u64,
-    /// How much of a text is stored. It has a checksum, because the file may have been replaced.
+    /// The position up to which an OpenMetrics text is stored. The position includes a checksum, because the file may
+    /// have been replaced.
     #[serde(default)]
     pub(super) text: Option<Position>,
     /// The time range to which this state applies. `None` means all times.
@@ -51,7 +52,8 @@ impl State {
         }
     }
 
-    /// Adapts the state to a time range. It is reset if the previous run covered less than that range.
+    /// Adapts the state to the time range `wanted_ms`. The progress is reset unless the time range of the previous run
+    /// includes all of `wanted_ms`.
     pub(super) fn within(mut self, wanted_ms: &RangeInclusive<i64>) -> State {
         let start_ms = *wanted_ms.start();
         let end_ms = *wanted_ms.end();
@@ -66,8 +68,8 @@ impl State {
     }
 
     /// Chooses the state file. It is at the `given` path if there is one. Otherwise it is next to the source, or in the
-    /// user's state directory if that location isn't writable. Returns the state that is saved in the file, or `self`
-    /// if there is none.
+    /// user's state directory if the source's directory isn't writable. Returns the file with the state that is saved
+    /// in it, or with `self` if nothing is saved. Fails if the saved state belongs to another import.
     pub(super) fn open(self, given: Option<&Path>, source: &Path) -> anyhow::Result<(StateFile, State)> {
         let candidates = [Some(beside(source, SUFFIX)), in_state_dir(source, SUFFIX)];
         let state_file = StateFile::choose(given, candidates)?;
