@@ -15,7 +15,7 @@ pub enum ReadLevel {
     /// The server's default, linearizable unless configured otherwise.
     #[default]
     ServerDefault,
-    /// Every write acknowledged before the query began is visible on every shard it touches.
+    /// Every write that was acknowledged before the query began is visible, on every shard that the query reads.
     Linearizable,
     /// The data is at most this stale.
     Bounded(Duration),
@@ -28,7 +28,8 @@ pub enum ReadLevel {
 pub struct QueryOptions {
     /// How fresh the response has to be.
     pub read: ReadLevel,
-    /// When an instant query is evaluated, milliseconds since the Unix epoch. Default: now, by the server's clock.
+    /// The evaluation time of an instant query, in milliseconds since the Unix epoch. Default: now, by the server's
+    /// clock.
     pub time_ms: Option<i64>,
     /// The lookback delta: how old a sample may be to count as current. Default: the server's, 5 minutes.
     pub lookback: Option<Duration>,
@@ -50,7 +51,7 @@ pub struct RangeWindow {
 /// The options of requests for labels and series.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LabelOptions {
-    /// Series selectors, e.g. `up{job="node"}`; none means all series.
+    /// Series selectors, such as `up{job="node"}`. An empty list selects all series.
     pub matches: Vec<String>,
     /// Earliest time, milliseconds since the Unix epoch.
     pub start_ms: i64,
@@ -71,7 +72,7 @@ pub enum Value {
     Vector(Vec<(LabelSet, Sample)>),
     /// Samples of each series.
     Matrix(Vec<SeriesData>),
-    /// A text, and when it was evaluated in milliseconds since the Unix epoch.
+    /// The evaluation time in milliseconds since the Unix epoch, and a text.
     String(i64, String),
 }
 

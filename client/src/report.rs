@@ -8,7 +8,7 @@ use std::time::Duration;
 pub struct ReadReport {
     /// The read level that was achieved: `linearizable`, `bounded` or `local`. Empty if the server did not report it.
     pub level: &'static str,
-    /// Every replica that was read. A shard can have several, for example when a read failed over.
+    /// Every replica that was read. A shard can have several entries, for example when a read failed over.
     pub shards: Vec<ShardRead>,
 }
 
@@ -23,7 +23,7 @@ pub struct ShardRead {
     pub applied_before: u64,
     /// The applied log index after the read.
     pub applied_after: u64,
-    /// The highest possible age of the data. Unknown for local reads.
+    /// An upper bound on the staleness of the data. `None` for local reads, where it is unknown.
     pub staleness: Option<Duration>,
 }
 

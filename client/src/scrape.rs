@@ -5,8 +5,8 @@ use crate::error::ClientError;
 use quorate_proto::v1;
 
 impl Client {
-    /// Replaces a tenant's scrape jobs with those of a Prometheus configuration file, and returns their names. An empty
-    /// file stops its scraping. Requires the role `admin@*`.
+    /// Replaces a tenant's scrape jobs with those of a Prometheus configuration file, and returns the names of the
+    /// jobs. An empty file stops the tenant's scraping. Requires the role `admin@*`.
     pub async fn set_scrape_config(&self, tenant: &str, yaml: &str) -> Result<Vec<String>, ClientError> {
         let message = v1::ApplyScrapeConfigRequest {
             tenant: tenant.to_owned(),

@@ -162,7 +162,7 @@ impl Series {
         self.0.histograms.push(histogram);
     }
 
-    /// Adds an exemplar. The cluster keeps only the most recent ones, and write results don't count them.
+    /// Adds an exemplar. The cluster keeps only the most recent exemplars, and a `WriteResult` doesn't count exemplars.
     pub fn push_exemplar(&mut self, exemplar: v1::Exemplar) {
         self.0.exemplars.push(exemplar);
     }

@@ -93,7 +93,7 @@ impl SeriesStream {
         Ok(stream)
     }
 
-    /// Returns the next series or the next piece of one, or `None` at the end of a complete response.
+    /// Returns the next series, or the next piece of a long series. Returns `None` at the end of a complete response.
     pub async fn next(&mut self) -> Result<Option<SeriesData>, ClientError> {
         while self.ready.is_empty() && !self.ended {
             self.receive().await?;
@@ -101,7 +101,7 @@ impl SeriesStream {
         Ok(self.ready.pop_front())
     }
 
-    /// The replicas that were read. Known after the end of the stream.
+    /// Returns the replicas that were read, or `None` until the last message of the stream has arrived.
     pub fn report(&self) -> Option<&ReadReport> {
         self.report.as_ref()
     }
@@ -152,7 +152,8 @@ impl SeriesStream {
             .map_err(|status| self.attempt.error(&status))?
         else {
             self.ended = true;
-            // The last message carries the report. If the report is missing, the response may have been cut short.
+            // The last message carries the report. A missing report is an error, because the response may have been cut
+            // short.
             if self.report.is_none() {
                 let message = "the answer ended without its report".to_owned();
                 return Err(ClientError::Protocol {

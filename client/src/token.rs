@@ -39,7 +39,7 @@ impl Bearer {
                 let (header, read_at) = &mut *last;
                 if read_at.elapsed() >= RELOAD_INTERVAL {
                     *read_at = Instant::now();
-                    // Keep the old token while the file is being replaced.
+                    // Keep the old token if the file can't be read, as may happen while it is being replaced.
                     if let Ok(new) = read(path) {
                         *header = new;
                     }

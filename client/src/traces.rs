@@ -95,8 +95,8 @@ impl Client {
         .await
     }
 
-    /// Stores the given spans that the tenant doesn't have yet, without counting them in metrics. Requires the role
-    /// `admin`.
+    /// Stores those of the given spans that the tenant doesn't have yet, without counting them in span metrics.
+    /// Requires the role `admin`.
     pub async fn restore_spans(
         &self,
         spans: &v1::RestoreSpansRequest,

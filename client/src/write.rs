@@ -22,7 +22,7 @@ pub struct WriteResult {
     /// The number of samples that were newly stored. After a retry, samples that an earlier attempt stored count as
     /// duplicates instead.
     pub samples_stored: u64,
-    /// Samples that were stored already with the same bits.
+    /// The number of samples that were already stored with the same bits.
     pub samples_duplicate: u64,
     /// Samples that were permanently rejected, by reason.
     pub rejections: Vec<Rejection>,
@@ -39,23 +39,23 @@ pub struct Receipt {
     pub term: u64,
     /// Raft index of the log entry.
     pub index: u64,
-    /// Samples in this part.
+    /// The number of samples in this part.
     pub samples: u64,
 }
 
 /// Samples that were permanently rejected. Retrying them doesn't help.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rejection {
-    /// Machine-readable, e.g. `too_old`.
+    /// The machine-readable reason, such as `too_old`.
     pub reason: String,
     /// The number of samples.
     pub samples: u64,
-    /// A description of the first rejected sample: its series, its timestamp and the bound.
+    /// A description of the first rejected sample: its series, its timestamp and the limit that it violated.
     pub first: String,
 }
 
 impl WriteResult {
-    /// Samples rejected for any reason.
+    /// Returns the number of samples that were rejected for any reason.
     pub fn samples_rejected(&self) -> u64 {
         self.rejections.iter().map(|rejection| rejection.samples).sum()
     }
@@ -87,8 +87,9 @@ impl WriteResult {
 }
 
 impl Client {
-    /// Stores samples. `Ok` means that they are fsynced on a majority of every shard involved, except for the ones in
-    /// [`WriteResult::rejections`]. After an `Err`, any part of them may be stored. Writing them again is harmless.
+    /// Stores samples. `Ok` means that they are fsynced on a majority of the replicas of every shard involved, except
+    /// for the samples in [`WriteResult::rejections`]. After an `Err`, any subset of the samples may be stored. Writing
+    /// them again is harmless.
     pub async fn write(&self, series: Vec<Series>) -> Result<WriteResult, ClientError> {
         let encoded = encode(0, series);
         self.call(AttemptLimit::Attempt, |attempt| {

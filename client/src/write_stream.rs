@@ -25,11 +25,11 @@ use tonic::codegen::http::uri::PathAndQuery;
 
 const WRITE_STREAM: &str = "/quorate.v1.Write/WriteStream";
 
-/// Writes without waiting for each acknowledgement. At most a bounded number of messages is in flight.
+/// A stream that sends writes without waiting for each acknowledgement. The number of messages in flight is bounded.
 ///
 /// When the connection breaks or stalls, every unacknowledged message is sent again to another endpoint. Messages may
 /// therefore be applied out of order. If the samples of a series must stay in order, put them into one message, or wait
-/// for each acknowledgement before sending the next.
+/// for each acknowledgement before sending the next message.
 #[derive(Debug)]
 pub struct WriteStream {
     queue: mpsc::Sender<Message>,
@@ -107,8 +107,8 @@ impl WriteStream {
     /// Waits until every message is acknowledged or failed.
     pub async fn close(self) {
         drop(self.queue);
-        // A panic of the driver is ignored here. It has dropped the pending messages, and their futures report that as
-        // an error.
+        // A panic of the driver task is ignored here. The panic has dropped the pending messages, and their futures
+        // report that as an error.
         let _ended = self.driver.await;
     }
 }
@@ -217,7 +217,8 @@ impl Driver {
         earliest.saturating_duration_since(Instant::now())
     }
 
-    /// Requeues all unacknowledged messages for the next connection, in their original order.
+    /// Requeues the unacknowledged messages for the next connection, in their original order. A message fails instead
+    /// if it has run out of time or attempts, or if `error` is permanent and not the endpoint's fault.
     fn requeue(&mut self, error: ClientError) {
         let now = Instant::now();
         let mut messages: Vec<Message> = self.sent.drain(..).chain(self.waiting.drain(..)).collect();

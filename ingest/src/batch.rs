@@ -18,7 +18,8 @@ use crate::starts::Start;
 use crate::symbols::Request2;
 use crate::{CanonicalLabels, DecodeError, DecodeLimits, SeriesError, canonicalize};
 
-/// How much a delay of a write would hold up its sender. This decides whether the write may be delayed.
+/// Whether a delay of a write would hold up its sender. A node uses this to decide whether the write may wait for other
+/// writes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Pace {
     /// The sender may have more to send as soon as this write has ended.
@@ -53,7 +54,7 @@ pub struct Batch {
     pace: Pace,
     leader_term: Option<u64>,
     pub(crate) refused: Vec<RefusedSeries>,
-    /// The start timestamps, ordered by series.
+    /// The start timestamps of the series (the times from which cumulative values count), ordered by series.
     pub(crate) starts: Vec<Start>,
     /// Positions of the series whose samples are deltas, ascending.
     pub(crate) deltas: Vec<u32>,
@@ -213,7 +214,8 @@ impl Batch {
         &self.starts[from..to]
     }
 
-    /// Whether the samples of the series at `position` are deltas, which are added to the newest value of the series.
+    /// Whether the samples of the series at `position` are deltas. A shard adds each delta to the newest value of its
+    /// series.
     #[inline]
     pub fn is_delta(&self, position: u32) -> bool {
         self.deltas.binary_search(&position).is_ok()
@@ -234,7 +236,7 @@ impl Batch {
         self.exemplars.len()
     }
 
-    /// Returns the memory held for reuse, in bytes. A pool uses this to drop batches that one huge request has
+    /// Returns the memory held for reuse, in bytes. A pool of batches uses this to drop a batch that a huge request has
     /// enlarged.
     pub fn retained_bytes(&self) -> usize {
         self.bytes.capacity()
@@ -276,8 +278,8 @@ impl Batch {
         result
     }
 
-    /// Sorts the series by time, keeping the order of those with equal times. Each series must have one float sample
-    /// and nothing else.
+    /// Sorts the series by the time of their sample. Series with equal times keep their order. Each series must have
+    /// one float sample and nothing else.
     pub(crate) fn sort_single_samples(&mut self) {
         if self.timestamps.is_sorted() {
             return;

@@ -7,13 +7,13 @@ use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128_with_secret};
 /// Length of the default secret of XXH3; the minimum is 136.
 const SECRET_BYTES: usize = 192;
 
-/// Hashes raw label bytes to 128 bits, with XXH3 under a secret that is derived from a seed.
+/// Hashes raw label bytes to 128 bits, using XXH3 with a secret that is derived from a seed.
 ///
 /// The seed is drawn once per process. Clients can't see it, so they can't construct two label sets that collide. The
-/// whole XXH3 secret is derived, not only its 64-bit seed. That way the secret affects inputs of every length, and long
-/// inputs don't pay for the derivation on each call.
+/// hasher derives a whole XXH3 secret instead of passing XXH3 a 64-bit seed. That way the secret affects inputs of
+/// every length, and XXH3 doesn't have to derive a secret again for each long input.
 ///
-/// The value is a cache key only. It must not be stored, sent, or used to identify a series.
+/// The hash is a cache key only. It must not be stored, sent, or used to identify a series.
 #[derive(Clone)]
 pub struct CacheHasher {
     secret: [u8; SECRET_BYTES],

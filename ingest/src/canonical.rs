@@ -15,10 +15,10 @@ use crate::{DecodeError, DecodeLimits};
 /// The label that holds the metric name.
 pub const METRIC_NAME_LABEL: &str = "__name__";
 
-/// Up to this many labels are sorted without heap memory.
+/// The maximum number of labels that are sorted without a heap allocation.
 const INLINE_LABELS: usize = 32;
-/// The approximate length to which [`SeriesError::detail`] shortens a series. The next constant does the same for a
-/// single name or value.
+/// The approximate length to which [`SeriesError::detail`] shortens the text of a series. `SHOWN_TEXT_BYTES` is the
+/// same limit for a single name or value.
 const SHOWN_SERIES_BYTES: usize = 256;
 const SHOWN_TEXT_BYTES: usize = 64;
 
@@ -39,7 +39,7 @@ pub enum InvalidReason {
     LabelValueTooLong,
     /// The metric name exceeds [`DecodeLimits::max_metric_name_bytes`].
     MetricNameTooLong,
-    /// There are more than [`DecodeLimits::max_labels_per_series`].
+    /// The series has more labels than [`DecodeLimits::max_labels_per_series`] allows.
     TooManyLabels,
     /// The bytes are not label fields. This never happens for a series in a [`crate::Batch`].
     MalformedLabels,
@@ -93,7 +93,8 @@ impl InvalidReason {
 pub struct SeriesError {
     /// The reason, for programs and metrics.
     pub reason: InvalidReason,
-    /// A readable message: what is wrong, by how much, and the series, shortened.
+    /// A readable message that says what is wrong, and by how much a limit is exceeded. It ends with the series'
+    /// labels, shortened if they are long.
     pub detail: String,
 }
 
@@ -170,7 +171,7 @@ fn write_canonical(raw: &[u8], limits: &DecodeLimits, out: &mut Vec<u8>) -> Resu
         }
     }
     let mut has_metric_name = false;
-    // This is enough, because the canonical bytes are never longer than the raw ones.
+    // This reservation is enough, because the canonical bytes are never longer than the raw bytes.
     out.reserve(raw.len());
     for (name, value) in labels.iter().filter(|(_, value)| !value.is_empty()) {
         has_metric_name |= *name == METRIC_NAME_LABEL.as_bytes();

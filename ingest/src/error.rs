@@ -1,6 +1,6 @@
 //! Why a whole request can't be read.
 
-/// The request is refused as a whole; nothing of it may be stored.
+/// Why a request is refused as a whole. No part of such a request may be stored.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The body is not one snappy block, or it is cut short or corrupt.
@@ -55,7 +55,8 @@ impl DecodeError {
     }
 }
 
-/// Returns advice for the limits on series and samples, which are not configuration keys themselves.
+/// Returns advice for the limits on series and samples, and an empty text for other limits. These two limits aren't
+/// configuration keys, so the advice names the key that they are derived from.
 fn advice_on(limit: &str) -> &'static str {
     match limit {
         "max_series_per_request" | "max_samples_per_request" => {

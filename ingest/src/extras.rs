@@ -22,7 +22,7 @@ const METADATA_FAMILY: u32 = len_key(2);
 const METADATA_HELP: u32 = len_key(4);
 const METADATA_UNIT: u32 = len_key(5);
 
-/// An exemplar in a batch. 32 bits are enough: see [`crate::MAX_REQUEST_BYTES`].
+/// An exemplar in a batch. Its offsets fit into 32 bits: see [`crate::MAX_REQUEST_BYTES`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ExemplarEntry {
     message: (u32, u32),
@@ -81,7 +81,7 @@ impl ExemplarEntry {
 }
 
 impl<'a> ExemplarRef<'a> {
-    /// Appends the exemplar's bytes to `bytes`, and returns its entry for the batch that owns them.
+    /// Appends the exemplar's bytes to `bytes`, the buffer of a batch. Returns the exemplar's entry for that batch.
     pub(crate) fn copy_to(&self, bytes: &mut Vec<u8>) -> ExemplarEntry {
         let start = bytes.len();
         bytes.extend_from_slice(self.message);
@@ -92,7 +92,7 @@ impl<'a> ExemplarRef<'a> {
     pub fn labels(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
         let msg = self.message;
         let mut pos = 0;
-        // The message was already read without an error, so iteration only stops at its end.
+        // The message was already read once without an error, so none of the `?` below ends the iteration early.
         std::iter::from_fn(move || {
             while pos < msg.len() {
                 let key = wire::key(msg, &mut pos).ok()?;
@@ -110,8 +110,9 @@ impl<'a> ExemplarRef<'a> {
     }
 }
 
-/// Returns the name of the family that a series with this name and type belongs to. Classic histograms and summaries
-/// consist of several series, each with a suffix. A series with native histograms has the family's own name.
+/// Returns the name of the family that a series belongs to. `kind` is the metric type, numbered as in
+/// `MetadataRef::kind`. Classic histograms and summaries consist of several series, whose names add a suffix to the
+/// family's name. A series with native histograms has the family's own name.
 pub(crate) fn family_of(metric: &[u8], kind: i32, has_histograms: bool) -> &[u8] {
     let suffixes: &[&[u8]] = match kind {
         _ if has_histograms => &[],
@@ -136,7 +137,7 @@ pub(crate) struct MetadataEntry {
 /// A metric's metadata as it was sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MetadataRef<'a> {
-    /// 0 unknown, 1 counter, 2 gauge, 3 histogram, 4 gauge histogram, 5 summary, 6 info, 7 state set.
+    /// The metric type: 0 unknown, 1 counter, 2 gauge, 3 histogram, 4 gauge histogram, 5 summary, 6 info, 7 state set.
     pub kind: i32,
     /// The metric's name, without the suffixes of its series.
     pub family: &'a [u8],
@@ -147,7 +148,7 @@ pub struct MetadataRef<'a> {
 }
 
 impl MetadataEntry {
-    /// Appends the texts to `bytes`.
+    /// Appends the texts of the metadata to `bytes`, and returns an entry that points to them.
     pub(crate) fn push(sent: &MetadataRef<'_>, bytes: &mut Vec<u8>) -> Self {
         let mut text = |text: &[u8]| {
             let start = bytes.len() as u32;

@@ -36,7 +36,7 @@ pub fn decode(raw: &[u8], limits: &DecodeLimits, batch: &mut Batch) -> Result<()
     Ok(())
 }
 
-/// Returns the sequence number of a request, and gives each of its series to `each`.
+/// Returns the sequence number of a request, and passes each of its series to `each`, without decoding them.
 ///
 /// # Errors
 /// If the request's own fields are malformed. The content of its series and its metadata isn't checked.
@@ -62,7 +62,8 @@ pub fn outline(raw: &[u8], mut each: impl FnMut(EncodedSeries<'_>)) -> Result<u6
 pub struct EncodedSeries<'a>(&'a [u8]);
 
 impl EncodedSeries<'_> {
-    /// Returns a hash of the series' labels. It doesn't depend on their order, and ignores labels with an empty value.
+    /// Returns a hash of the series' labels. The hash doesn't depend on the order of the labels, and ignores labels
+    /// with an empty value.
     ///
     /// # Errors
     /// If the series is malformed.

@@ -38,8 +38,8 @@ const RESET_HINT: u32 = varint_key(14);
 const TIMESTAMP: u32 = varint_key(15);
 const CUSTOM_VALUES: u32 = 16;
 const START: u32 = varint_key(17);
-/// The numbers of the fields that are refused if they have an unexpected wire type. Repeated numeric fields aren't
-/// listed, because their readers check the wire type themselves.
+/// The protobuf keys of the known fields, which are refused if they have an unexpected wire type. Repeated numeric
+/// fields aren't listed, because their readers check the wire type themselves.
 const KNOWN: [u32; 11] = [
     COUNT_INT,
     COUNT_FLOAT,
@@ -75,7 +75,7 @@ pub enum WireCount {
     Float(f64),
 }
 
-/// A native histogram with the fields and bits that were sent; what was left out is zero or empty.
+/// A native histogram with the fields and bits that were sent. Fields that the sender left out are zero or empty.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct HistogramRef<'a> {
     /// Milliseconds since the Unix epoch.
@@ -123,8 +123,8 @@ pub(crate) struct Histograms {
     custom_values: Vec<f64>,
 }
 
-/// An offset into each column. It marks where a histogram's data ends, and so where the next histogram's data begins.
-/// 32 bits are enough: see [`crate::MAX_REQUEST_BYTES`].
+/// An offset into each column of `Histograms`. The offsets mark where a histogram's data ends, and so where the next
+/// histogram's data begins. They fit into 32 bits: see [`crate::MAX_REQUEST_BYTES`].
 #[derive(Debug, Clone, Copy, Default)]
 struct Ends {
     negative_spans: u32,
@@ -195,7 +195,7 @@ impl Histograms {
                 * 8
     }
 
-    /// The histogram at `index`, which is below [`Self::len`].
+    /// Returns the histogram at `index`, which must be less than [`Self::len`].
     pub(crate) fn get(&self, index: usize) -> HistogramRef<'_> {
         let entry = &self.entries[index];
         let from = &entry.from;

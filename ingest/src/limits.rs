@@ -1,30 +1,31 @@
 //! The limits of one request and of one series.
 
-/// The largest size of a decompressed request, whatever the configuration says. Offsets into a batch are 32 bits wide,
-/// and a batch can grow to twice this size, because it appends a copy of labels that are scattered in the request.
+/// The maximum size of a decompressed request, whatever the configuration says. The reason is that offsets into a batch
+/// are 32 bits wide. A batch can grow to twice this size, because it appends a copy of labels that are scattered in the
+/// request.
 pub const MAX_REQUEST_BYTES: usize = 1 << 30;
 
 /// The limits of one request and of one series. A request that exceeds its limits is refused as a whole
 /// ([`crate::DecodeError::TooLarge`]). A series that exceeds its limits is refused on its own ([`crate::SeriesError`]).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DecodeLimits {
-    /// The size of a request after decompression, in bytes. Default: 32 MiB. Larger values are capped at
+    /// The maximum size of a request after decompression, in bytes. Default: 32 MiB. Larger values are capped at
     /// [`MAX_REQUEST_BYTES`].
     pub max_decompressed_bytes: usize,
-    /// The number of series in a request, including those without samples. The same limit applies to the number of
-    /// metrics with metadata. Default: 200,000.
+    /// The maximum number of series in a request, including those without samples. The same limit applies to the number
+    /// of metrics with metadata. Default: 200,000.
     pub max_series_per_request: usize,
-    /// The number of samples in a request. The same limit applies separately to native histograms and to exemplars.
-    /// Default: 500,000. Larger values are capped at `u32::MAX`.
+    /// The maximum number of samples in a request. The same limit applies separately to native histograms and to
+    /// exemplars. Default: 500,000. Larger values are capped at `u32::MAX`.
     pub max_samples_per_request: usize,
-    /// The number of labels that a series is sent with, including the metric name and labels with empty values.
+    /// The maximum number of labels that a series is sent with, including the metric name and labels with empty values.
     /// Default: 64.
     pub max_labels_per_series: usize,
-    /// Length of a label name, in bytes. Default: 1,024.
+    /// The maximum length of a label name, in bytes. Default: 1,024.
     pub max_label_name_bytes: usize,
-    /// Length of a label value other than the metric name, in bytes. Default: 4,096.
+    /// The maximum length of a label value other than the metric name, in bytes. Default: 4,096.
     pub max_label_value_bytes: usize,
-    /// Length of a metric name, in bytes. Default: 1,024.
+    /// The maximum length of a metric name, in bytes. Default: 1,024.
     pub max_metric_name_bytes: usize,
 }
 

@@ -17,9 +17,9 @@ use tonic::{Request, Response, Status, Streaming};
 #[derive(Debug, Clone)]
 pub(crate) enum Step {
     Store,
-    /// A failed call, as a status with metadata.
+    /// The call fails with a gRPC status, whose metadata has this code and the optional retry delay in milliseconds.
     Fail(ErrorCode, Option<u64>),
-    /// A call that succeeds with an error inside.
+    /// The call succeeds, but its response contains this error.
     Respond(ErrorCode),
     Reject(u64),
     /// No response is ever sent.

@@ -1,6 +1,6 @@
 //! The client against scripted in-process servers.
 
-// A failing helper fails its test.
+// `unwrap` is allowed in helper functions too, because a panic there fails the test that called the helper.
 #![allow(clippy::unwrap_used)]
 
 mod calls;

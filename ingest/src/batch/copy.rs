@@ -16,11 +16,11 @@ impl Batch {
     }
 
     /// Appends the series at `position` in the batch `from`. If `raw_labels` is given, it replaces the series' labels.
-    /// Only samples whose timestamp passes `wanted` are copied, but all exemplars are. Does nothing if there is no such
-    /// series.
+    /// A sample is copied only if `wanted` returns true for its timestamp, but all exemplars are copied. Does nothing
+    /// if there is no such series.
     ///
     /// # Errors
-    /// [`DecodeError::TooLarge`] when the labels would exceed the bytes of a request.
+    /// [`DecodeError::TooLarge`] when the labels would make the batch exceed the size limit of a request.
     pub fn copy_series(
         &mut self,
         (from, position): (&Batch, u32),

@@ -11,9 +11,10 @@ use super::Batch;
 use crate::{CacheHasher, DecodeLimits};
 
 impl Batch {
-    /// Combines the deltas that a series has in the same millisecond. Floats are summed, if their sum is finite. For
-    /// histograms, the first keeps its timestamp, and each further histogram moves to the next free millisecond. The
-    /// result depends only on the request, so a retried request still counts only once.
+    /// Combines the deltas that a series has in the same millisecond. Floats are summed, if their sum is finite.
+    /// Histograms aren't summed: the first keeps its timestamp, and each further histogram moves to the next
+    /// millisecond in which the series has no histogram yet. The result depends only on the request, so a retried
+    /// request still counts only once.
     pub(crate) fn combine_deltas(&mut self, limits: &DecodeLimits) {
         if !self.has_deltas() || mutant!("equal_deltas_count_once") {
             return;

@@ -1,4 +1,4 @@
-//! Series that are written again and again, each time with new values.
+//! Lists of series that are written repeatedly, each time with new values.
 
 use super::{Batch, Entry};
 use crate::error::too_many_samples;
@@ -41,10 +41,11 @@ impl SeriesList {
 }
 
 impl Batch {
-    /// Appends the series of a list, each with one of `values` at `time_ms`.
+    /// Appends the series of a list. Each series gets one sample, with the time `time_ms` and the corresponding element
+    /// of `values`.
     ///
     /// # Errors
-    /// [`DecodeError::TooLarge`] when the batch would exceed a limit of a request. The batch then is as before the call.
+    /// [`DecodeError::TooLarge`] when the batch would exceed a limit of a request. The batch is then unchanged.
     ///
     /// # Panics
     /// Unless there is one value for each series.

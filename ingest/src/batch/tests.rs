@@ -47,7 +47,7 @@ fn exemplars_and_metadata_are_as_if_they_had_been_sent() {
         unit: b"",
     };
     let mut batch = Batch::new();
-    // Without a series, there is nothing that the exemplar could belong to.
+    // This exemplar is dropped, because the batch has no series that it could belong to.
     batch.push_exemplar([("a", "b")], (1, 0.5), &limits).unwrap();
     for _ in 0..2 {
         batch.clear();

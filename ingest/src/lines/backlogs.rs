@@ -11,7 +11,7 @@ use super::guessed::{Guess, STATED_TIME, Verdict};
 /// If a sender sends its lines as they are written, the times in one request are at most this far apart.
 const MAX_LIVE_SPAN_NS: u64 = 10_000_000_000;
 
-/// The late lines of one request, by the label `host`.
+/// Tracks the late lines of one request for each sender. A sender is identified by the label `host`.
 #[derive(Default)]
 pub(super) struct Backlogs {
     senders: HashMap<Option<Text>, Sender>,
@@ -25,8 +25,8 @@ struct Sender {
 }
 
 impl Backlogs {
-    /// Records the verdict on the line that will have the index `number` in the request. Only lines without a time zone
-    /// that are late, or seem to come from another zone, are recorded.
+    /// Records the verdict on the line that will have the index `number` in the request. A line is recorded only if it
+    /// names no time zone, and its verdict is `Late` or `OtherZone`.
     pub(super) fn note(&mut self, stream: &LineStream, number: usize, guess: Guess, verdict: Verdict) {
         if guess.has_zone || matches!(verdict, Verdict::Recent | Verdict::Implausible) {
             return;
@@ -42,8 +42,8 @@ impl Backlogs {
         }
     }
 
-    /// Restores the stated times of lines that turn out to belong to a backlog, and returns the number of restored
-    /// lines.
+    /// Lines that seemed to come from another zone were given their arrival time. This gives such lines their stated
+    /// time back if their sender turns out to be sending a backlog. Returns the number of restored lines.
     pub(super) fn restore(self, lines: &mut [Line]) -> u64 {
         let backlogs = self.senders.into_values().filter(Sender::sends_backlog);
         let mut restored = 0;

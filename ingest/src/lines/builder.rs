@@ -33,7 +33,7 @@ const MAX_SHARED_BYTES: usize = 96 << 10;
 /// The maximum number of shared metadata fields that are searched for the level of each line.
 const MAX_LEVEL_FIELDS: usize = 8;
 
-/// The labels that Loki takes the service from. The first of them that a stream has is used.
+/// The labels from which Loki takes the service name. The first label in this list that a stream has is used.
 pub(super) const SERVICE_LABELS: [&str; 14] = [
     SERVICE_NAME,
     "service",
@@ -73,8 +73,8 @@ pub(super) struct Builder {
     pub(super) texts: Texts,
     /// The structured metadata of the next line.
     pub(super) fields: Vec<Label>,
-    /// The number of leading entries in `fields` that come from a JSON document. If normalization has made their names
-    /// equal, they are numbered (`a`, `a_2`) instead of replacing each other.
+    /// The number of leading entries in `fields` that come from a JSON document. If normalization has given several of
+    /// these entries the same name, they are numbered (`a`, `a_2`) instead of replacing each other.
     pub(super) distinct_fields: usize,
     /// Labels that every stream gets. They replace the stream's own labels with the same names.
     added_labels: Vec<Label>,
@@ -180,7 +180,8 @@ impl Builder {
         Ok(())
     }
 
-    /// Builds a stream. If a name occurs twice in a list, the last one wins.
+    /// Builds a stream from its labels and its shared metadata. If a name occurs twice in one of these lists, the last
+    /// value wins.
     pub(super) fn source(
         &mut self,
         mut labels: Vec<Label>,
@@ -218,7 +219,8 @@ impl Builder {
             room.join(&mut shared, &mut self.texts)?;
         }
         let stream = Arc::new(LineStream::new(labels, shared));
-        // Charge the full size even of texts that are shared in memory, because they are stored again with each stream.
+        // Charge the stream's full size to the request's memory limit. Texts that several streams share in memory count
+        // too, because they are stored again with each stream.
         let memory_bytes = stream.memory_bytes();
         self.texts.spend(memory_bytes)?;
         Ok(Source {
@@ -230,8 +232,8 @@ impl Builder {
         })
     }
 
-    /// Moves the labels that exceed the limits to `shared`. The labels that stay are the service and the first ones in
-    /// name order, so that the stream doesn't depend on the order in the request.
+    /// Moves the labels that exceed the limits to `shared`. The service name stays, and so do as many other labels as
+    /// fit, in name order. That way the stream doesn't depend on the order of the labels in the request.
     #[cold]
     fn move_labels(&mut self, labels: &mut Vec<Label>, shared: &mut Vec<Label>) {
         labels.sort_by(|(one, _), (other, _)| {
@@ -251,8 +253,8 @@ impl Builder {
         self.texts.has_truncated = true;
     }
 
-    /// Builds the text of a line, truncated to the limit. `start` is the whole text, or a prefix that exceeds the limit
-    /// by at least four bytes.
+    /// Builds the text of a line, truncated to the limit. `sent_bytes` is the length of the whole text. `start` is the
+    /// whole text, or a prefix that exceeds the limit by at least four bytes.
     #[inline]
     pub(super) fn text(&self, start: &[u8], sent_bytes: usize) -> LineText {
         let max_bytes = self.limits.line_bytes;
@@ -315,8 +317,8 @@ impl Builder {
         Ok(self.next_time_ns())
     }
 
-    /// Adds a line with the metadata in [`Builder::fields`]. If the fields don't all fit, the last `preferred` of them
-    /// take priority over the others.
+    /// Adds a line with the metadata in [`Builder::fields`]. `preferred` is a number of fields at the end of that list.
+    /// If the fields don't all fit, these take priority over the others.
     pub(super) fn add(
         &mut self,
         source: &Source,

@@ -18,9 +18,11 @@ use crate::push::sink::PushError;
 /// Elasticsearch's limit on the length of an index name.
 const MAX_INDEX_BYTES: usize = 255;
 
-// In each of these lists, the first field that a document has is used. The lists have the names of the Elastic Common
-// Schema, and those of Fluentd, Fluent Bit, Vector, rsyslog, syslog-ng and the OpenTelemetry Collector.
-/// Fields for the time that are tried after the default fields of JSON lines.
+// In each of the following lists, the first field that a document has is used. The lists have the field names of the
+// Elastic Common Schema, and those that Fluentd, Fluent Bit, Vector, rsyslog, syslog-ng and the OpenTelemetry Collector
+// write.
+/// Additional fields for a document's time. They are tried after the fields that the decoder of JSON lines tries by
+/// default.
 const MORE_TIMES: &[&str] = &["timereported", "ISODATE"];
 const MESSAGES: &[&str] = &["message", "log", "msg", "MESSAGE", "body.text"];
 const LABELS: [(&str, &[&str]); 5] = [
@@ -74,7 +76,8 @@ const LABELS: [(&str, &[&str]); 5] = [
         ],
     ),
 ];
-/// The metadata that links a line to its span. A line gets it even if its text is the whole document.
+/// The metadata that links a line to its span, each with the fields that it is taken from. A line gets this metadata
+/// even if its text is the whole document.
 const LINKS: [(&str, &[&str]); 2] = [
     ("trace_id", &["trace.id", "trace_id", "traceId"]),
     ("span_id", &["span.id", "span_id", "spanId"]),
@@ -110,12 +113,12 @@ impl BulkAction {
     }
 }
 
-/// What the response says about an item.
+/// An item of a request, with the facts about it that the response repeats.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BulkItem {
     /// The action that the item asks for.
     pub action: BulkAction,
-    /// The index that the action or the path names. It may be empty.
+    /// The index that the action names, or otherwise the index in the URL's path. It may be empty.
     pub index: Text,
     /// The item's `_id`.
     pub id: Option<Text>,
@@ -201,7 +204,7 @@ pub(super) fn decode(
                 only_missing &= has_time && item.id.is_some();
             }
         }
-        // Count each item twice, because the list doubles when it grows.
+        // Charge each item twice to the memory limit, because the list's capacity doubles when it grows.
         builder.texts.spend(2 * size_of::<BulkItem>())?;
         decoded.items.push(item);
     }
@@ -220,8 +223,8 @@ fn is_cut_off(document: &str, body: &str) -> bool {
 }
 
 /// Parses an action line into the action and its index, id and pipeline. Like Elasticsearch 8, this ignores further
-/// keys, such as the counter that winston-elasticsearch adds. A second action is refused, because it would have no
-/// effect.
+/// keys, such as the counter that winston-elasticsearch adds. Returns `None` if the line is not a valid action. That
+/// includes a line with two actions, because the second would have no effect.
 fn action(line: &str) -> Option<(BulkAction, [Json<'_>; 3])> {
     let mut first = None;
     let mut actions = 0;
@@ -287,7 +290,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Adds the line of a document, and returns whether it has its own time.
+    /// Adds a document as a line, and returns whether the document states a valid time.
     fn document(
         &mut self,
         document: &'a str,

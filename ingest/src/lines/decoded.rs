@@ -8,8 +8,8 @@ pub struct LineLimits {
     /// The limit on a line's text, set by `max_line_bytes`. A longer text is truncated, and its line gets the metadata
     /// `truncated_bytes`.
     pub line_bytes: usize,
-    /// The limit on a line's fields of structured metadata, set by `max_line_fields`. Further fields are joined into
-    /// one.
+    /// The limit on the number of a line's fields of structured metadata, set by `max_line_fields`. The fields beyond
+    /// the limit are joined into one field.
     pub fields: usize,
 }
 
@@ -19,8 +19,8 @@ impl LineLimits {
         line_bytes: 256 << 10,
         fields: 1_000,
     };
-    /// The most [memory](Line::memory_bytes) that a line may take together with its stream. Both have to fit into one
-    /// Raft entry.
+    /// The maximum [memory](Line::memory_bytes) that a line may take together with its stream. Both have to fit into
+    /// one Raft entry.
     pub const MEMORY_BYTES: usize = 512 << 10;
 }
 
@@ -29,11 +29,11 @@ impl LineLimits {
 pub struct LineContext<'a> {
     /// The limits of the tenant.
     pub limits: LineLimits,
-    /// The most memory that the lines of the request may take.
+    /// The maximum memory that the lines of the request may take.
     pub max_memory_bytes: usize,
     /// The timestamp for lines that don't state one, in nanoseconds since the Unix epoch.
     pub now_ns: u64,
-    /// Names and values from the URL. Only JSON lines, `_bulk` and syslog have any.
+    /// The query parameters of the URL, as names and values. Only JSON lines, `_bulk` and syslog use them.
     pub parameters: &'a [(String, String)],
 }
 
@@ -43,18 +43,18 @@ pub struct DecodedLines {
     /// The lines, in the order of the request.
     pub lines: Vec<Line>,
     /// A hash of the request, for detecting resends. It is set only if an identical request must be a resend and can't
-    /// be new data. That is the case if every line has its own time, and either two of the times differ or a time has
-    /// sub-millisecond precision.
+    /// be new data. That is the case if every line has its own time, and either the times are not all equal or a time
+    /// has sub-millisecond precision.
     pub fingerprint: Option<u64>,
-    /// Whether to skip lines that are already stored with the same stream, time, text and metadata, whichever request
-    /// brought them and however long ago. This costs a read. It is set when such duplicates can only be resends, as for
-    /// lines with ids.
+    /// Whether to skip lines that are already stored with the same stream, time, text and metadata, no matter which
+    /// request brought them and how long ago. Checking that requires a read of the stored lines. The flag is set when
+    /// such duplicates can only be resends, as for lines with ids.
     pub only_missing: bool,
     /// How many of `lines` were truncated to fit the limits.
     pub truncated: u64,
     /// How many of `lines` were given their arrival time, because their stated time is implausible or seems to be in
     /// another time zone.
     pub retimed: u64,
-    /// About how much memory `lines` take.
+    /// The approximate memory that `lines` take.
     pub memory_bytes: usize,
 }

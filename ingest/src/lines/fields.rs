@@ -131,7 +131,8 @@ impl Room {
         fields.len() <= self.fields && fields.iter().map(memory_bytes).sum::<usize>() <= self.memory_bytes
     }
 
-    /// Keeps the first fields that fit, and joins the others into one.
+    /// Keeps the fields that fit, preferring earlier fields, and joins the other fields into one field named
+    /// `joined_name`.
     #[cold]
     pub(super) fn join(self, fields: &mut Vec<Label>, texts: &mut Texts) -> Result<(), DecodeError> {
         let mut left_bytes = self.memory_bytes - FIELD_BYTES - self.joined_name.len();

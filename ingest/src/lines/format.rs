@@ -11,7 +11,8 @@ use super::time::Time;
 use super::{json_lines, loki, loki_json, otlp, syslog};
 use crate::{DecodeError, push};
 
-/// The format of a request with lines. The numbers are part of fingerprints, on which all versions must agree.
+/// The format of a request with lines. The discriminants must not change: they go into the fingerprints of requests, on
+/// which all versions must agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LineFormat {
     /// Loki's `PushRequest` as protobuf. Senders compress it as a snappy block, which the caller decompresses.
@@ -32,7 +33,8 @@ pub enum LineFormat {
     Text = 8,
 }
 
-/// Names and values that all lines of a body get. They replace those of the same names in the body.
+/// Labels and metadata that are added to all lines of a body. They replace the body's own labels and metadata with the
+/// same names.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Additions<'a> {
     /// Labels of the streams.

@@ -8,14 +8,15 @@ const MINUTE_NS: u64 = 60_000_000_000;
 pub const MAX_AHEAD_NS: u64 = 10 * MINUTE_NS;
 /// The start of 1971. A clock that was never set counts from 1970.
 pub const MIN_SET_NS: u64 = 365 * 24 * 60 * MINUTE_NS;
-/// A time in September 2001. No backlog is older than this, and many clocks that were never set begin in 2000.
+/// A time in September 2001. A backlog is assumed to be newer than this time. The bound catches the many clocks that
+/// begin in 2000 if they were never set.
 pub(super) const MIN_BACKLOG_NS: u64 = 1_000_000_000 * 1_000_000_000;
 /// A line counts as late if it arrives more than this long after its stated time.
 const MAX_DELAY_NS: u64 = MINUTE_NS;
 /// The offsets of time zones are assumed to differ by multiples of this duration.
 const ZONE_STEP_NS: u64 = 30 * MINUTE_NS;
-/// The possible distances between two time zones. Half an hour is excluded, because a delay of that length is far more
-/// often an outage.
+/// The range of differences between the offsets of two time zones. Half an hour is excluded, because a line that is
+/// half an hour late was far more likely delayed by an outage.
 const ZONE_DISTANCES_NS: std::ops::RangeInclusive<u64> = 60 * MINUTE_NS..=26 * 60 * MINUTE_NS;
 
 /// The name of the structured metadata that keeps the stated time of a line that is stored at its arrival time instead.

@@ -1,4 +1,4 @@
-//! Finds the part of an Elasticsearch index name that stays the same from day to day.
+//! Strips the date from the name of an Elasticsearch index, to get a name that stays the same from day to day.
 
 const SEPARATORS: [char; 3] = ['-', '_', '.'];
 /// The number of digits in the counter that a rollover appends, as in `logs-000001`.

@@ -19,8 +19,8 @@ use crate::push::sink::PushError;
 const TIME_FIELDS: [&str; 5] = ["@timestamp", "time", "timestamp", "ts", "date"];
 /// How deep nested objects are flattened. A deeper object is kept as a single value.
 const MAX_DEPTH: usize = 8;
-/// The limit on the fields that one parameter names, and on the number of `extra_label` parameters. It bounds the work,
-/// because each named field is compared with every field of every line.
+/// The maximum number of fields that one parameter may name, and also the maximum number of `extra_label` parameters.
+/// The limit bounds the work, because each named field is compared with every field of every line.
 const MAX_PATHS: usize = MAX_LABELS;
 
 /// The parameters of a request. The path `a.b` matches both `{"a": {"b": 1}}` and `{"a.b": 1}`.
@@ -112,7 +112,8 @@ pub(super) fn decode(body: &str, options: &Options<'_>, builder: &mut Builder) -
     Ok(())
 }
 
-/// Reads a text that is an object, or a list of objects as Fluent Bit, Logstash and Vector send it.
+/// Parses a text that is a JSON object, or a list of objects as Fluent Bit, Logstash and Vector send it. Returns `None`
+/// for any other text.
 fn records_in(text: &str) -> Option<Json<'_>> {
     let start = text.trim_ascii_start();
     let is_list = |items: &str| items.trim_ascii_start().starts_with(['{', ']']);
@@ -121,7 +122,8 @@ fn records_in(text: &str) -> Option<Json<'_>> {
 }
 
 /// Parses the whole body as one JSON value. If the first line looks like a complete object, the body probably has an
-/// object on each line, so no time is spent on trying to repair it.
+/// object on each line. In that case only strict parsing is tried, so that no time is spent on trying to repair the
+/// body.
 fn single_value(body: &str) -> Option<Json<'_>> {
     let first_line = body.trim_ascii_start().lines().next()?.trim_ascii_end();
     match first_line.as_bytes() {
@@ -140,7 +142,7 @@ fn lines_of(body: &str) -> impl Iterator<Item = &str> {
         .map(|line| line.strip_suffix('\r').unwrap_or(line))
 }
 
-/// A path, and its value in the current line.
+/// The path of a field, and the field's value in the line that is being read.
 pub(super) type PathValue<'a> = (&'a [u8], Option<Json<'a>>);
 
 /// The streams of a request, keyed by the raw text of their label values.
@@ -275,7 +277,8 @@ pub(super) fn labels<'a>(
     Ok(labels)
 }
 
-/// Returns the first valid time and the field that has it, or else the first invalid time.
+/// Returns the first valid time among the candidates, and the field that has it. If there is no valid time, returns the
+/// first invalid time, or `Time::Missing`, without a field.
 pub(super) fn time<'a>(
     candidates: &[PathValue<'a>],
     is_guessed: bool,

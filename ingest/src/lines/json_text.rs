@@ -7,16 +7,17 @@ use crate::push::otlp::fields::any_value::{ARRAY, BOOL, BYTES, DOUBLE, INT, KVLI
 use crate::push::otlp::{MAX_LINE_VALUE_DEPTH, value_text};
 use crate::texts::TRUNCATION_MARK;
 
-/// The limit on the keys of a map, which are held in memory to be sorted.
+/// The maximum number of keys of a map that are written. It is limited because the keys are held in memory to be
+/// sorted.
 const MAX_KEYS: usize = 10_000;
 
-/// A JSON text of which only the start is kept, along with its full length.
+/// A writer of JSON text that keeps only the start of the text, but counts its full length.
 pub(super) struct JsonText {
     /// The start of the text. It may slightly exceed the limit, so that the caller can see that the text is too long
     /// and truncate it.
     pub(super) start: Vec<u8>,
     pub(super) bytes: usize,
-    /// Whether a value was too deep, or a map too large.
+    /// Whether something was left out, because a value was nested too deeply or a map had too many keys.
     pub(super) has_truncated: bool,
     max_bytes: usize,
 }

@@ -66,8 +66,8 @@ fn string<'a: 'b, 'b>(text: &'a [u8], buffer: &'b mut Vec<u8>) -> Option<(&'b [u
     match text {
         [quote @ (b'"' | b'\''), rest @ ..] => {
             let (content, rest) = quoted::split(rest, *quote)?;
-            // Vector doesn't escape its values, so a string with any invalid escape is taken literally. In
-            // `C:\logs\app.log`, `\l` shows that `\a` is not an escape either.
+            // Vector doesn't escape its values, so a string with any invalid escape is taken literally. For example, in
+            // `C:\logs\app.log` the invalid `\l` shows that `\a` is not meant as an escape either.
             Some((quoted::unescaped_if_valid(content, buffer), rest))
         }
         [b'`', rest @ ..] => memchr::memchr(b'`', rest).map(|end| (&rest[..end], &rest[end + 1..])),

@@ -68,7 +68,7 @@ impl Reader<'_> {
     /// field `invalid_metadata`.
     fn metadata(&mut self, object: Json<'_>) -> Result<(), PushError> {
         match object.raw() {
-            // This is how PHP and Lua write an empty object.
+            // PHP and Lua write an empty object as `[]`.
             "null" | "[]" => Ok(()),
             other if !object.is_object() => Ok(self.builder.field(b"invalid_metadata", other.as_bytes())?),
             _ => object.walk(&mut |name, value| {

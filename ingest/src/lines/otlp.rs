@@ -107,9 +107,9 @@ impl Reader<'_> {
                 }
             }
         }
-        // For OTLP, Loki takes the service from the first matching attribute in the resource's order, not in the order
-        // of its own list. An explicit `service_name` still wins, because it comes later in `labels` than the one
-        // inserted here.
+        // For OTLP, Loki takes the service name from the first attribute of the resource that is in `SERVICE_LABELS`,
+        // whatever its position in that list. An explicit `service_name` still wins, because it comes later in `labels`
+        // than the label that is inserted here.
         let is_service = |(name, value): &&Label| SERVICE_LABELS.contains(&&**name) && !value.is_empty();
         if let Some((_, service)) = labels.iter().find(is_service) {
             labels.insert(0, (SERVICE_NAME.into(), service.clone()));
@@ -122,8 +122,8 @@ impl Reader<'_> {
     }
 
     fn source(&mut self, resource: &Resource, scope: Message<'_>) -> Result<Source, DecodeError> {
-        // Charge the whole resource to the memory limit for each of its scopes, because it is copied each time,
-        // including the parts that the limits then drop.
+        // Charge the whole resource to the memory limit once for each of its scopes, because it is copied for each
+        // scope. The copy includes even the parts that the limits drop afterwards.
         let copied = resource.labels.iter().chain(&resource.metadata);
         let copied_bytes = copied.map(|(name, value)| size_of::<Label>() + name.len() + value.len());
         self.builder.texts.spend(copied_bytes.sum())?;
@@ -197,7 +197,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Adds a `KeyValue` to the builder's fields. A map gives a field for each of its keys.
+    /// Adds a `KeyValue` to the builder's fields. If the value is a map, each of its keys becomes a field.
     fn attribute(&mut self, prefix: &str, pair: Message<'_>, depth: usize) -> Result<(), DecodeError> {
         let [key, value] = pair.parts()?;
         let name = self.builder.name(prefix, key.bytes())?;
@@ -229,7 +229,7 @@ impl Reader<'_> {
         Ok(Some(json))
     }
 
-    /// Adds a field unless it is empty.
+    /// Adds a field, unless `text` is empty.
     fn text(&mut self, name: &str, text: &[u8]) -> Result<(), DecodeError> {
         if text.is_empty() {
             return Ok(());
@@ -237,7 +237,7 @@ impl Reader<'_> {
         self.builder.field(name.as_bytes(), text)
     }
 
-    /// Adds a field unless it is 0.
+    /// Adds a field, unless `number` is 0.
     fn number(&mut self, name: &str, number: i128) -> Result<(), DecodeError> {
         if number == 0 {
             return Ok(());
@@ -247,7 +247,7 @@ impl Reader<'_> {
         self.builder.field(name.as_bytes(), &self.digits)
     }
 
-    /// Adds an id of any length unless it is all zeros.
+    /// Adds an id of any length as a field in hexadecimal, unless the id is all zeros.
     fn id(&mut self, name: &str, id: &[u8]) -> Result<(), DecodeError> {
         if id.iter().all(|byte| *byte == 0) {
             return Ok(());

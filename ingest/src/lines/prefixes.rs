@@ -16,7 +16,8 @@ pub(super) fn split_priority(text: &[u8]) -> Option<(u64, &[u8])> {
     Some((priority, &rest[length + 1..]))
 }
 
-/// Returns the kind of a Cisco message, such as `LINK-3-UPDOWN` in `%LINK-3-UPDOWN: Interface…`.
+/// Returns the mnemonic at the start of a Cisco message, which names the kind of the message. An example is
+/// `LINK-3-UPDOWN` in `%LINK-3-UPDOWN: Interface…`.
 pub(super) fn mnemonic(text: &[u8]) -> Option<&[u8]> {
     let is_allowed = |byte: &&u8| byte.is_ascii_alphanumeric() || b"-_".contains(byte);
     let text = text.strip_prefix(b"%")?;

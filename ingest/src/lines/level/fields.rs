@@ -65,7 +65,8 @@ pub(in crate::lines) fn is_label(name: &str) -> bool {
     !name.eq_ignore_ascii_case("priority")
 }
 
-/// The level from the field with the highest precedence so far, with its rank. A lower rank takes precedence.
+/// The level from the field with the highest precedence so far, together with that field's rank. A lower rank means a
+/// higher precedence.
 #[derive(Default)]
 pub(super) struct Best(Option<(usize, Level)>);
 
@@ -89,8 +90,9 @@ impl Best {
     }
 }
 
-/// Returns the level in a field, with its rank. A number ranks after all words, because libraries use the same numbers
-/// for different levels.
+/// Returns the rank of a field and the level that its value states, or `None` if the value is no known level. A numeric
+/// value ranks after all words, because libraries use the same numbers for different levels. The exception is
+/// `severity_number`, whose numbers OpenTelemetry defines.
 #[inline]
 fn ranked_level(field: LevelField, value: &[u8]) -> Option<(usize, Level)> {
     let rank = field.rank;

@@ -1,4 +1,4 @@
-//! Finds the level in the headers that state it as a symbol or a number.
+//! Finds the level in line headers that state the level as a symbol or a number.
 
 use super::names::{self, Level};
 use crate::lines::prefixes::{mnemonic, split_priority};
@@ -10,8 +10,8 @@ pub(super) fn level(text: &[u8]) -> Option<Level> {
     of_redis(text).or_else(|| names::of_severity(split_priority(text)?.0 % 8))
 }
 
-/// Redis writes a process id, a role, the time and a symbol for the level: `7:M 05 Mar 2024 14:07:09.250 # text`. Older
-/// versions leave out the year.
+/// Returns the level in a header of Redis. Such a header has a process id, a role, the time and a symbol for the level:
+/// `7:M 05 Mar 2024 14:07:09.250 # text`. Older versions leave out the year.
 #[inline]
 fn of_redis(text: &[u8]) -> Option<Level> {
     const TIME_LENGTHS: [usize; 2] = ["05 Mar 2024 14:07:09.250".len(), "05 Mar 14:07:09.250".len()];

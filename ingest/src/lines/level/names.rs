@@ -19,7 +19,7 @@ pub(in crate::lines) const LEVELS: [&str; 8] = [
     "trace", "debug", "info", "warn", "error", "critical", "fatal", "unknown",
 ];
 
-/// Syslog's severities by their numbers, with the names of `syslog.conf`.
+/// The names of syslog's severities as `syslog.conf` spells them, indexed by their numbers.
 pub(in crate::lines) const SEVERITIES: [&str; 8] = [
     "emerg", "alert", "crit", "err", "warning", "notice", "info", "debug",
 ];

@@ -1,4 +1,4 @@
-//! Finds the level in the text of a line: in its fields, or else in its words.
+//! Finds the level in the text of a line. The line's JSON or logfmt fields are tried first, and then its words.
 
 use quorate_line::logfmt::Pairs;
 use quorate_line::quoted;
@@ -22,7 +22,7 @@ struct Fields<'a> {
     is_gelf: bool,
     /// The number in the field `level`.
     level_number: Option<u64>,
-    /// The content of the first of the [`WRAPPING_FIELDS`], with its escapes.
+    /// The content of the line's first field that is one of the [`WRAPPING_FIELDS`]. It is not unescaped yet.
     wrapped: Option<&'a [u8]>,
 }
 
@@ -34,7 +34,7 @@ pub(in crate::lines) fn of_text(text: &str) -> Level {
         .unwrap_or(Level::Unknown)
 }
 
-/// The level of a line of JSON or of logfmt, or of one with a known header.
+/// Returns the level of a line that is JSON or logfmt, or that has a known header.
 #[inline]
 fn of_format<'a>(text: &'a str, fields: &mut Fields<'a>) -> Option<Level> {
     let bytes = text.as_bytes();
@@ -75,11 +75,13 @@ fn first_field(text: &[u8]) -> Option<usize> {
     Some(memchr::memchr(b'=', &text[end..]).map_or(first, |at| end + at))
 }
 
-/// Offers the fields of the outermost object to `fields`, without checking that the text is valid JSON. The only nested
-/// objects that it reads are `log` of the Elastic Common Schema, and `record` and `level` of loguru.
+/// Offers the fields of the outermost JSON object to `fields` as candidates for the level, without checking that the
+/// text is valid JSON. The only nested objects that are read are `log` of the Elastic Common Schema, and `record` and
+/// `level` of loguru.
 fn in_json<'a>(mut rest: &'a [u8], fields: &mut Fields<'a>) -> Option<()> {
     let best = &mut fields.best;
-    // An object's fields are read only if all enclosing objects are read too.
+    // `read_depth` counts the enclosing objects whose fields are read. It equals `depth` only if all enclosing objects
+    // are read, and only then is a field examined.
     let mut depth = 0_usize;
     let mut read_depth = 0;
     let mut is_in_level = false;

@@ -68,8 +68,8 @@ pub(super) fn first(text: &[u8]) -> Option<Found> {
     None
 }
 
-/// Returns how many bytes to skip at a byte that begins no word. Colour codes, escapes, paths and URLs are skipped as a
-/// whole.
+/// Returns how many bytes of `rest` to skip, if its first byte doesn't begin a word. `before` is the text that precedes
+/// `rest`. Colour codes, escapes, paths and URLs are skipped as a whole.
 #[inline]
 fn separator_length(before: &[u8], rest: &[u8]) -> usize {
     match (before, rest) {
@@ -125,8 +125,8 @@ impl WordInContext<'_> {
         // Capitals don't mark a level if the word ends an exclamation or a question, as in `DON'T PANIC!`.
         let ends_sentence = !self.is_first && matches!(self.after, [b'!' | b'?', ..]);
         let is_capitals = self.word.iter().all(u8::is_ascii_uppercase) && !ends_sentence;
-        // A word after an opening bracket doesn't count as a prefix, because in `[trace:4bf9]` it is the name of a
-        // field.
+        // A first word that a colon follows marks a level, as in `error: …`. That doesn't apply after an opening
+        // bracket, because in `[trace:4bf9]` the word is the name of a field.
         let is_first = self.is_first && !self.before.ends_with(b"[");
         let is_prefix = is_first && matches!(self.after, [b':' | b'\t' | ESCAPE, ..]);
         let is_marked = is_capitals || is_prefix || self.is_in_brackets();

@@ -17,7 +17,7 @@ enum State {
     UntilLineEnd,
 }
 
-/// Splits the bytes of one connection into messages, however they are divided among reads.
+/// Splits the bytes of one connection into messages. A message may be spread over any number of reads.
 #[derive(Debug, Default)]
 pub struct Framer {
     state: State,
@@ -26,8 +26,9 @@ pub struct Framer {
 }
 
 impl Framer {
-    /// Reads `input` up to the end of one message, and returns the rest. It calls `found` with that message, and with the
-    /// number of bytes that were cut from its end.
+    /// Consumes `input` up to the end of one message, and returns the rest. If a message is complete, calls `found`
+    /// with that message and with the number of bytes that were cut from its end. An incomplete message is buffered for
+    /// the next call.
     pub fn read<'a>(&mut self, mut input: &'a [u8], found: impl FnOnce(&[u8], usize)) -> &'a [u8] {
         while let Some(&byte) = input.first() {
             let (taken, skipped, is_whole) = match self.state {
@@ -40,7 +41,7 @@ impl Framer {
                     self.state = State::Counted(left - taken);
                     (taken, 0, taken == left)
                 }
-                // Python's SysLogHandler and some devices end a message with NUL.
+                // NUL ends a message too, because Python's SysLogHandler and some devices use it instead of a newline.
                 State::UntilLineEnd => match memchr::memchr2(b'\n', 0, input) {
                     Some(end) => (end, 1, true),
                     None => (input.len(), 0, false),

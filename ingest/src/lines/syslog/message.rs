@@ -13,13 +13,13 @@ pub(super) struct Message<'a> {
     pub(super) app: &'a [u8],
     pub(super) procid: &'a [u8],
     pub(super) msgid: &'a [u8],
-    /// The number that Cisco's devices put first.
+    /// The sequence number that Cisco's devices put first.
     pub(super) sequence: &'a [u8],
     /// The uptime, which Cisco's devices may write instead of the time.
     pub(super) uptime: &'a [u8],
     /// The card that logged the message, on Cisco's IOS XR.
     pub(super) node_id: &'a [u8],
-    /// Well-formed elements of RFC 5424.
+    /// The structured data of RFC 5424, if it is well-formed.
     pub(super) structured_data: &'a [u8],
     pub(super) text: &'a [u8],
 }
@@ -45,7 +45,7 @@ pub(super) fn without_bom(text: &[u8]) -> &[u8] {
     text.strip_prefix(BOM).unwrap_or(text)
 }
 
-/// Splits a text after its leading run of `wanted` bytes.
+/// Splits a text into the leading bytes for which `wanted` is true, and the rest.
 pub(super) fn split_while(text: &[u8], wanted: impl Fn(&u8) -> bool) -> (&[u8], &[u8]) {
     text.split_at(text.iter().take_while(|byte| wanted(byte)).count())
 }
@@ -56,8 +56,8 @@ pub(super) fn word(text: &[u8]) -> (&[u8], &[u8]) {
     (word, rest.get(1..).unwrap_or_default())
 }
 
-/// Parses the digits at the start of a text, and returns their value and the rest. Returns `None` if there are none, or
-/// more than `max_digits`.
+/// Parses the digits at the start of a text, and returns their value and the rest. Returns `None` if there are no
+/// digits or more than `max_digits`, or if the value doesn't fit into an `i32`.
 pub(super) fn number(text: &[u8], max_digits: usize) -> Option<(i32, &[u8])> {
     let (digits, rest) = split_while(text, u8::is_ascii_digit);
     if !(1..=max_digits).contains(&digits.len()) {

@@ -46,10 +46,10 @@ pub fn level_of_severity(severity: usize) -> Option<&'static str> {
     Some(LEVELS[level::of_severity(severity as u64)? as usize])
 }
 
-/// A message as it has arrived.
+/// A syslog message as it has arrived, before it is parsed.
 #[derive(Debug, Clone, Copy)]
 pub struct Frame<'a> {
-    /// The message, without its length.
+    /// The message, without its length prefix.
     pub message: &'a [u8],
     /// How many bytes were cut from the end of the message.
     pub cut_bytes: usize,
@@ -136,7 +136,7 @@ fn read(frames: &[Frame<'_>], times: &Times<'_>, builder: &mut Builder) -> Resul
     Ok(())
 }
 
-/// Returns the priority, which is less than 192, and the other parts.
+/// Parses a message. Returns its priority, which is less than 192, and its other parts.
 fn parse<'a>(whole: &'a [u8], times: &Times<'_>) -> (Option<usize>, Message<'a>) {
     let (priority, rest) = match split_priority(whole) {
         Some((priority, rest)) => (Some(priority as usize), rest),

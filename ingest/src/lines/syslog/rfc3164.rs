@@ -6,10 +6,10 @@ use super::times::Times;
 use crate::lines::prefixes::mnemonic;
 use crate::lines::time::Time;
 
-/// The longest host name of DNS. It also bounds the other parts of the header.
+/// The maximum length of a host name in DNS. The same limit is used for the other parts of the header.
 const MAX_NAME_BYTES: usize = 255;
 
-/// Reads what follows the priority, or a message that has none.
+/// Parses the text that follows a message's priority, or the whole message if it has no priority.
 pub(super) fn parse<'a>(text: &'a [u8], has_priority: bool, times: &Times<'_>) -> Message<'a> {
     let mut message = Message::of_text(text);
     let start = text.strip_prefix(b" ").unwrap_or(text);

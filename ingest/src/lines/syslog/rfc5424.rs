@@ -6,10 +6,11 @@ use crate::DecodeError;
 use crate::lines::builder::Builder;
 use crate::lines::time::Time;
 
-/// The longest name of an element or a parameter. The RFC allows 32 bytes, which some senders exceed.
+/// The maximum length of the name of an element or a parameter. The RFC allows only 32 bytes, but some senders exceed
+/// that.
 const MAX_NAME_BYTES: usize = 128;
 
-/// Reads what follows the version. `None` if the header is malformed.
+/// Parses the text that follows a message's version number. Returns `None` if the header is malformed.
 pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>> {
     let (time, mut rest) = match word(text) {
         (b"-", rest) => (Time::Missing, rest),
@@ -39,7 +40,8 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
             // empty.
             Some([] | [b' ']) => (rest, rest),
             Some([b' ', text @ ..]) => (&rest[..rest.len() - text.len()], text),
-            // Heroku omits the structured data entirely. Malformed structured data stays in the text too.
+            // Otherwise all of the rest is text. This covers Heroku, which omits the structured data entirely, and
+            // malformed structured data.
             _ => (&b""[..], rest),
         },
     };
@@ -61,8 +63,9 @@ fn name(text: &[u8]) -> Option<(&[u8], &[u8])> {
     (1..=MAX_NAME_BYTES).contains(&name.len()).then_some((name, rest))
 }
 
-/// Calls `found` with the element, the name and the escaped value of each parameter, and returns the rest of the text.
-/// An element without parameters is reported as one parameter with an empty name.
+/// Parses the structured data at the start of `text`. For each parameter, calls `found` with the id of its element, its
+/// name and its escaped value. An element without parameters is reported as one parameter with an empty name and the
+/// value `true`. Returns the rest of the text, or `None` if the structured data is malformed.
 fn elements<'a>(
     mut text: &'a [u8],
     found: &mut impl FnMut(&'a [u8], &'a [u8], &'a [u8]),

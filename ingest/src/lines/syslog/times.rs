@@ -14,7 +14,7 @@ use crate::lines::time::{Time, has_zone};
 /// The maximum distance between a message's arrival and its time, if the time has no year. The year is chosen to
 /// satisfy this limit. If no year does, the time is implausible.
 const MAX_DISTANCE_S: i64 = 31 * 86_400;
-/// The greatest length of an RFC 3339 time.
+/// The maximum length of an RFC 3339 time.
 const MAX_TIME_BYTES: usize = 40;
 
 /// The time zone that is assumed for times without a zone.
