@@ -35,7 +35,7 @@ impl<'a> Message<'a> {
         })
     }
 
-    /// Returns the remaining bytes, which are the content of a text field.
+    /// Returns the unread bytes. For a field that is a string or bytes, they are its content.
     #[inline]
     pub(crate) fn bytes(self) -> &'a [u8] {
         &self.request[self.at..]
@@ -73,7 +73,8 @@ impl<'a> Message<'a> {
         Ok(None)
     }
 
-    /// Returns the messages or texts in the fields 1 to `N`. Missing ones are empty.
+    /// Returns the contents of the length-delimited fields 1 to `N`, which are messages or texts. A missing field is
+    /// empty.
     #[inline(always)]
     pub(crate) fn parts<const N: usize>(mut self) -> Result<[Message<'a>; N], DecodeError> {
         let mut parts = [Message::default(); N];
@@ -99,7 +100,8 @@ impl<'a> Message<'a> {
         Ok(numbers)
     }
 
-    /// The numbers of the repeated field `wanted`, packed or not. `None` if there are more than `max`.
+    /// Returns the values of the repeated numeric field `wanted`, which may be packed or not. `read` reads one packed
+    /// value. Returns `None` if there are more than `max` values.
     pub(crate) fn repeated(
         mut self,
         wanted: u32,
@@ -125,8 +127,8 @@ impl<'a> Message<'a> {
     }
 }
 
-/// The fields of a message, indexed by field number. Only numbers below `N` are kept. For a repeated field, the last
-/// value is kept.
+/// The fields of a message, indexed by field number. Only fields whose number is below `N` are kept. For a repeated
+/// field, the last value is kept.
 pub(crate) struct Fields<'a, const N: usize> {
     pub(crate) message: Message<'a>,
     parts: [Message<'a>; N],
@@ -177,7 +179,7 @@ impl<'a, const N: usize> Fields<'a, N> {
         self.numbers[field as usize]
     }
 
-    /// Returns how many messages or texts `field` has.
+    /// Returns how often `field` occurs as a message or a text.
     #[inline(always)]
     pub(crate) fn count(&self, field: u32) -> usize {
         self.counts[field as usize]

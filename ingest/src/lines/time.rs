@@ -48,7 +48,7 @@ impl Time {
         }
     }
 
-    /// Parses a date or a number. For a number, `unit_of` returns how many nanoseconds its unit has.
+    /// Parses a date or a number. For a number, `unit_of` returns the length of the number's unit in nanoseconds.
     #[inline]
     pub(super) fn parse(text: &[u8], unit_of: fn(i128) -> i128) -> Time {
         let time_ns = match scan::digits(text) {
@@ -79,7 +79,7 @@ pub(super) fn unit_of_nanoseconds(number: i128) -> i128 {
     }
 }
 
-/// Whether a valid time is a number, or ends with `Z` or an offset.
+/// Whether the text of a valid time implies a zone, because it is a Unix time or ends with `Z` or an offset.
 #[inline]
 pub(super) fn has_zone(time: &[u8]) -> bool {
     let Some(colon) = memchr::memchr(b':', time) else {
@@ -102,14 +102,14 @@ fn fraction_ns(text: &str, unit_of: fn(i128) -> i128) -> Option<i128> {
     Some(whole * unit + i128::from(scan::digits(fraction)?) * unit / 10_i128.pow(fraction.len() as u32))
 }
 
-/// Parses a date and time into Unix nanoseconds. One without an offset is taken as UTC.
+/// Parses a date and time into Unix nanoseconds. A time without an offset is taken as UTC.
 fn date_ns(text: &str) -> Option<i128> {
     let in_utc = || Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
     Some(scan::date(text).or_else(in_utc)?.as_nanosecond())
 }
 
 /// Tracks whether the timestamps in a request are specific enough to distinguish it from a later request with the same
-/// texts. Only if they are can an identical request be treated as a resend.
+/// texts. An identical request is treated as a resend only if they are.
 #[derive(Default)]
 pub(super) struct StatedTimes {
     first_ns: Option<u64>,

@@ -22,8 +22,8 @@ const SERIES_POINTS: u32 = 4;
 const SERIES_TYPE: u32 = 5;
 const SERIES_SOURCE_TYPE_NAME: u32 = 7;
 
-/// The error for a negative count. PromQL would read a falling sum as a counter reset, and count its whole value as an
-/// increase.
+/// The error for a negative count. Such a count is refused because it would make the counter fall. PromQL would read
+/// that as a counter reset, and take the counter's whole value as an increase.
 pub(super) const NEGATIVE_COUNT: &str = "a count is negative; send what can fall as a gauge";
 /// The label value for a tag without a value.
 pub(super) const NO_VALUE: &[u8] = b"no_label_value";
@@ -165,14 +165,14 @@ impl Series {
     }
 }
 
-/// Begins a series that sums counts.
+/// Begins a counter series, whose name ends in `_total`. Its samples are deltas, which the shard sums.
 pub(super) fn counter(sink: &mut Sink<'_>, name: &[u8], labels: &LabelSet) -> Result<(), PushError> {
     sink.series(&[name.strip_suffix(b"_total").unwrap_or(name), b"_total"], labels)?;
     sink.mark_deltas();
     Ok(())
 }
 
-/// Splits a tag of the form `name:value`. A tag with only a name gets `NO_VALUE`.
+/// Splits a tag of the form `name:value`. A tag with only a name gets the value `NO_VALUE`.
 pub(super) fn split_tag(tag: &[u8]) -> (&[u8], &[u8]) {
     split_once(tag, b':').unwrap_or((tag, NO_VALUE))
 }

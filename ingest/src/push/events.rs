@@ -47,7 +47,8 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             let is_wanted = value_fields
                 .as_ref()
                 .map_or(!value.is_string(), |fields| fields.contains(path));
-            // Ignore fields that begin with `@` here, because every event of Logstash has `"@version": "1"`.
+            // Fields that begin with `@` don't count as quoted numbers, because every event of Logstash has
+            // `"@version": "1"`.
             has_quoted_number |= value.is_string() && !path.starts_with('@') && value.number().is_some();
             match number(value).filter(|_| is_wanted) {
                 Some(value) => values.push((path.replace('.', "_"), value)),

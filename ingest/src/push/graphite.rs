@@ -40,7 +40,7 @@ fn with_blanks(line: &[u8]) -> Option<Fields<'_>> {
     is_clear.then_some((path, value, Some(time)))
 }
 
-/// Adds a sample. The time and the value are `None` if they are not numbers.
+/// Adds a sample. The caller passes `None` for a time or a value that is not a number, which is an error.
 #[inline]
 pub(super) fn point(
     sink: &mut Sink<'_>,
@@ -58,7 +58,7 @@ pub(super) fn point(
         ms => ms,
     };
     if value.is_nan() {
-        // Senders use NaN to say that there is no value.
+        // Skip NaN, because senders use it to say that there is no value.
         sink.decoded.skipped += 1;
         return Ok(());
     }

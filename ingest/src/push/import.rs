@@ -1,4 +1,4 @@
-//! What scripts send: series as JSON lines, or in Prometheus's text format.
+//! Reads the formats that scripts send: series as JSON lines, or in Prometheus's text format.
 
 use std::borrow::Cow;
 

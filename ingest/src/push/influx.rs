@@ -81,8 +81,8 @@ struct Reader<'a> {
     /// string field has the value `None`.
     fields: Vec<(Cow<'a, [u8]>, Option<f64>)>,
     /// Whether `\\` is read as one backslash. InfluxDB 3 always reads it that way. InfluxDB 1 and 2 read it as two
-    /// backslashes, so that a tag can't end with a backslash. If a line is invalid under their rule, it is parsed again
-    /// with this flag set, because the sender must have meant one backslash.
+    /// backslashes, which makes it impossible to end a tag with a backslash. If a line is invalid under the rule of
+    /// versions 1 and 2, it is parsed again with this flag set, because the sender must have meant one backslash.
     pairs_backslashes: bool,
 }
 
@@ -151,8 +151,9 @@ impl<'a> Reader<'a> {
         self.take(b'=').then_some(name)
     }
 
-    /// Reads the value of a tag. The value may contain an unescaped `=`, except after `\\,` or `\\ `. In that case the
-    /// sender meant the value to end with a backslash, and the `=` belongs to the next tag or a field.
+    /// Reads the value of a tag. The value may contain an unescaped `=`. But if that `=` comes after `\\,` or `\\ `,
+    /// this is an error unless `pairs_backslashes` is set. The sender then meant the value to end with a backslash, and
+    /// the `=` belongs to the next tag or to a field.
     #[inline]
     fn tag_value(&mut self) -> Result<Cow<'a, [u8]>, &'static str> {
         let start = self.rest;
@@ -186,7 +187,7 @@ impl<'a> Reader<'a> {
     #[inline]
     fn value(&mut self) -> Result<Option<f64>, &'static str> {
         if self.take(b'"') {
-            // Devices often put numbers in quotes.
+            // A quoted text that is a finite number counts as that number, because devices often put numbers in quotes.
             return Ok(number(self.quoted()?).filter(|value| value.is_finite()));
         }
         let value = match self.until(|byte| matches!(byte, b',' | b' ' | b'\n' | b'\r' | b'\t')) {

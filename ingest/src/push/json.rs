@@ -45,7 +45,8 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// Reads the record of a logger, which may have `NaN`, `Infinity`, trailing commas, or NUL at its end.
+    /// Parses JSON that a logger wrote. Unlike valid JSON, it may contain `NaN`, `Infinity` and trailing commas, and
+    /// may end with NUL.
     pub(crate) fn read_leniently(text: &'a str) -> Option<Json<'a>> {
         let text = text.trim_end_matches('\0');
         if let Ok(valid) = Json::read(text.as_bytes()) {
@@ -103,8 +104,8 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// Returns the bytes of a string that [`Json::text`] refuses because it has half of a surrogate pair. The bytes are
-    /// not valid UTF-8.
+    /// Returns the bytes of a string that [`Json::text`] refuses because the string has half of a surrogate pair. The
+    /// bytes are not valid UTF-8.
     pub(crate) fn broken_text(self) -> Option<Vec<u8>> {
         let mut parser = serde_json::Deserializer::from_str(self.raw);
         parser.deserialize_bytes(StringBytes).ok()
@@ -179,7 +180,8 @@ impl<'a> Json<'a> {
         Ok(())
     }
 
-    /// Reads each item of a list, or the value itself if it is not a list.
+    /// Calls `read` for each item of a list, or for the value itself if it is not a list. An unreadable item is
+    /// recorded in `sink`, and doesn't affect the other items.
     pub(super) fn records<'s>(
         self,
         sink: &mut Sink<'s>,
@@ -199,7 +201,8 @@ impl<'a> Json<'a> {
         .map_err(of_request)
     }
 
-    /// Visits the items of a list, or the fields of an object with their names as they are written.
+    /// Visits the items of a list, or the fields of an object. The name of a field is passed as raw JSON, with its
+    /// quotes and escapes.
     pub(crate) fn walk(self, each: Each<'_, 'a>) -> Result<(), PushError> {
         if self.is_null() {
             return Ok(());
@@ -269,7 +272,8 @@ pub(crate) fn of_request(error: PushError) -> DecodeError {
     }
 }
 
-/// Reads each record of a body that is a list, one value, or a value on each line.
+/// Calls `read` for each record of a body. The body is a list of records, a single record, or has a record on each
+/// line.
 pub(super) fn records<'a, 's>(
     body: &'a [u8],
     sink: &mut Sink<'s>,
@@ -308,7 +312,7 @@ impl Visitor<'_> for StringBytes {
     }
 }
 
-/// A callback that takes a name and a value. Items of lists have no name.
+/// A callback that takes a name and a value. For an item of a list, the name is `null`.
 type Each<'f, 'a> = &'f mut dyn FnMut(Json<'a>, Json<'a>) -> Result<(), PushError>;
 
 struct Walk<'f, 'a> {

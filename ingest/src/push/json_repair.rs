@@ -3,8 +3,9 @@
 /// The numbers that Python writes although JSON has no notation for them.
 const BARE_WORDS: [&[u8]; 2] = [b"NaN", b"Infinity"];
 
-/// Returns a copy of `text` with digits in place of each bare `NaN` and `Infinity`, and a space in place of each
-/// trailing comma, or `None` if it has none of these. Every value has the same position in the copy as in `text`.
+/// Returns a copy of `text` with digits in place of each unquoted `NaN` and `Infinity`, and a space in place of each
+/// trailing comma. Every value has the same position in the copy as in `text`. Returns `None` if there is nothing to
+/// repair, or if a string lacks its closing quote.
 pub(super) fn repaired(text: &[u8]) -> Option<Vec<u8>> {
     let mut copy = text.to_vec();
     let mut rest = text;

@@ -5,7 +5,8 @@ use std::ops::Range;
 
 use crate::raw_labels::put_label;
 
-/// The maximum number of labels of a series. A series with more is refused, whatever the tenant's limit is.
+/// The maximum number of labels of a series. A series with more labels is refused, even if the tenant's limit is
+/// higher.
 pub(super) const MAX_LABELS: usize = 1_024;
 
 #[derive(Debug, Clone, Default)]

@@ -39,7 +39,7 @@ pub enum Format {
     Influx3,
     /// Graphite's lines.
     Graphite,
-    /// One message of Graphite's pickle protocol, without its length.
+    /// One message of Graphite's pickle protocol, without its length prefix.
     GraphitePickle,
     /// OpenTSDB's lines.
     OpenTsdb,
@@ -119,12 +119,12 @@ impl<'a> Context<'a> {
 /// Facts about a decoded body that are not in the batch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Decoded {
-    /// The number of values that the format allows but that are not numbers, such as texts. They are not an error of
-    /// the sender.
+    /// The number of values that were skipped because they are not numbers although the format allows them, such as
+    /// texts. Skipped values are not an error of the sender.
     pub skipped: u64,
     /// The number of OpenTelemetry data points. One data point may produce many samples.
     pub points: u64,
-    /// The number of the first line or item that can't be read.
+    /// The position, counting from 1, of the first line or item that can't be read.
     pub first_unreadable: Option<usize>,
 }
 
@@ -147,8 +147,8 @@ impl Format {
         }
     }
 
-    /// Returns the most memory that the parse tree of a body can take. Only a pickle is parsed into a tree, so this is
-    /// 0 for the other formats.
+    /// Returns an upper bound on the memory that the parse tree of a body takes. Only a pickle is parsed into a tree,
+    /// so this is 0 for the other formats.
     pub const fn tree_bytes(self, body_bytes: usize) -> usize {
         match self {
             Format::GraphitePickle => body_bytes.saturating_mul(pickle::MAX_GROWTH),
@@ -189,7 +189,8 @@ impl Format {
     }
 }
 
-/// Strips the byte order mark that programs on Windows put at the start of a text.
+/// Strips the UTF-8 byte order mark that programs on Windows put at the start of a text. Fails if the body has a byte
+/// order mark of UTF-16.
 pub(crate) fn text(body: &[u8]) -> Result<&[u8], DecodeError> {
     match body {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(DecodeError::Unreadable(

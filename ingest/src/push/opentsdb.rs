@@ -12,7 +12,7 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
         let mut words = words(line);
         let (name, time, value) = match std::array::from_fn(|_| words.next()) {
             [Some(b"put"), Some(name), Some(time), Some(value)] => (name, time, value),
-            // Clients send this to check that the connection is alive. The listener responds to it.
+            // Skip `version`, which clients send to check that the connection is alive. The listener responds to it.
             [Some(b"version"), None, ..] => return Ok(()),
             _ => return Err("expected put, a name, a time, a value and tags".into()),
         };

@@ -12,8 +12,8 @@ use super::scan::{integer, number, split_once};
 use super::sink::Sink;
 use crate::DecodeError;
 
-/// The maximum bytes of memory that are allocated for each byte of a pickle. A one-byte instruction can create a list,
-/// or add an entry to a table and make the table double in size.
+/// An upper bound on the bytes of memory that are allocated for each byte of a pickle. The bound is high because a
+/// one-byte instruction can create a list, or add an entry to a table and make the table double in size.
 pub(super) const MAX_GROWTH: usize = 112;
 
 const CUT: &str = "it is cut short";
@@ -167,7 +167,8 @@ impl<'a> Machine<'a> {
         }
     }
 
-    /// Pops the given number of values off the stack, or all since the last mark.
+    /// Pops `count` values off the stack. If `count` is `None`, pops the last mark and all values that were pushed
+    /// after it.
     fn pop(&mut self, count: Option<usize>) -> Result<Vec<Value>, &'static str> {
         let from = match count {
             Some(count) => self.stack.len().checked_sub(count),

@@ -61,7 +61,8 @@ pub(super) fn ms_by_size(time: i64) -> i64 {
     }
 }
 
-/// Returns how many nanoseconds the unit of a Unix time has, judging by its magnitude as `ms_by_size` does.
+/// Returns the length of a Unix time's unit in nanoseconds. The unit is guessed from the time's magnitude, as in
+/// `ms_by_size`.
 pub(crate) fn unit_by_size(time: i128) -> i128 {
     match time {
         100_000_000_000_000_000.. => 1,

@@ -15,7 +15,7 @@ use crate::{Batch, DecodeError, HistogramRef, InvalidReason, METRIC_NAME_LABEL, 
 /// Why a line, a data point or an element isn't accepted.
 #[derive(Debug)]
 pub(crate) enum PushError {
-    /// Only the current item is invalid. The others may be valid.
+    /// Only the current item is invalid. The other items of the request are still read.
     Item(&'static str),
     /// The whole request is refused.
     Request(DecodeError),
@@ -222,8 +222,9 @@ impl<'a> Sink<'a> {
             .push_metadata(&MetadataRef { family, ..*metadata }, self.context.limits)
     }
 
-    /// Records an item as refused if `outcome` is an error of that item. The message names the item's kind, number and
-    /// text, so that the sender can find it. An error of the whole request is returned.
+    /// Handles the outcome of reading one item. If the item is invalid, it is recorded as refused, with a message that
+    /// names the item's kind, number and text so that the sender can find it. An error of the whole request is returned
+    /// to the caller.
     #[inline]
     pub(super) fn settle(
         &mut self,
@@ -249,7 +250,7 @@ impl<'a> Sink<'a> {
         Ok(())
     }
 
-    /// Reads each line that isn't blank, with surrounding whitespace trimmed.
+    /// Calls `read` for each line that isn't blank, with surrounding whitespace trimmed.
     pub(super) fn lines<'b>(
         &mut self,
         body: &'b [u8],

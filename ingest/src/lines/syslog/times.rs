@@ -70,8 +70,8 @@ impl<'a> Times<'a> {
     }
 
     /// Reads a time like `Oct 11 22:14:15` from the start of a text, and also returns the rest of the text. The time
-    /// may have a fraction, a year in one of three positions, and two additions of Cisco: a leading `*` or `.`, and a
-    /// trailing zone.
+    /// may have a fraction. It may have a year before the month, after the day, or at its end. Cisco's devices may also
+    /// add a leading `*` or `.`, and a trailing zone.
     pub(super) fn rfc3164<'t>(&self, text: &'t [u8]) -> Option<(Time, &'t [u8])> {
         let unmarked = match text {
             [b'*' | b'.', rest @ ..] => rest,
@@ -96,7 +96,8 @@ impl<'a> Times<'a> {
         }
         let utc = TimeZone::UTC;
         let zone = if is_utc { &utc } else { self.zone };
-        // Each part has at most two digits, so it fits into an `i8`. The second 60 is a leap second.
+        // A leap second, written as 60, becomes 59. The casts to `i8` are safe, because each part has at most two
+        // digits.
         let second = second - i32::from(second == 60);
         let [day, hour, minute, second] = [day, hour, minute, second].map(|part| part as i8);
         let in_year = |year| {
@@ -124,8 +125,8 @@ impl<'a> Times<'a> {
         }
     }
 
-    /// Parses a year after the time. A number there may also begin the text, so it counts as a year only if it differs
-    /// from the current year by at most 1.
+    /// Parses a year after the time. A number in that position may also be the start of the message's text, so it
+    /// counts as a year only if it differs from the current year by at most 1.
     fn trailing_year<'t>(&self, text: &'t [u8]) -> (Option<i16>, &'t [u8]) {
         match text.strip_prefix(b" ").and_then(|text| number(text, 4)) {
             Some((year, rest @ [b' ' | b':', ..])) if year.abs_diff(self.year.into()) <= 1 => {
@@ -171,15 +172,15 @@ fn fraction(text: &[u8]) -> Option<(i32, &[u8])> {
     (length > 0).then_some((nanoseconds.cast_signed(), &digits[length..]))
 }
 
-/// Skips a zone like the one in ` CET: %SYS-5-…`, and returns whether it is UTC. Other abbreviations are not
-/// interpreted, because they have several meanings.
+/// Skips a zone like the one in ` CET: %SYS-5-…`. Returns whether the zone is UTC or GMT, and the rest of the text.
+/// Other abbreviations are not interpreted, because they are ambiguous.
 fn cisco_zone(text: &[u8]) -> (bool, &[u8]) {
     let (name, rest) = split_while(
         text.strip_prefix(b" ").unwrap_or_default(),
         u8::is_ascii_uppercase,
     );
     let is_utc = matches!(name, b"UTC" | b"GMT");
-    // IOS XR puts the process before the mnemonic.
+    // The word counts as Cisco's zone only if a mnemonic follows. IOS XR puts the process before the mnemonic.
     let is_ciscos = rest.strip_prefix(b": ").is_some_and(|text| {
         let (process, after) = word(text);
         text.starts_with(b"%") || process.ends_with(b"]:") && after.starts_with(b"%")

@@ -1,4 +1,5 @@
-//! Reads what collectd's `write_http` sends, as JSON or `PUTVAL`, and names the series as its `write_prometheus` does.
+//! Reads what collectd's plugin `write_http` sends, as JSON or `PUTVAL`. The series are named as collectd's plugin
+//! `write_prometheus` names them.
 
 mod sources;
 
@@ -72,7 +73,7 @@ fn command(sink: &mut Sink<'_>, line: &[u8]) -> Result<(), PushError> {
     while !rest.is_empty() {
         let reading = word(&mut rest);
         if reading.contains('=') {
-            // An option, such as the interval.
+            // Skip an option, such as the interval.
             continue;
         }
         let (time, values) = reading.split_once(':').ok_or(SHAPE)?;

@@ -1,7 +1,7 @@
-//! The names of the values of collectd's types, which `PUTVAL` doesn't include.
+//! The names of the values that each of collectd's types has. A `PUTVAL` line doesn't include these names.
 
-/// Returns the name suffix of each value of a type, for the types that collectd 5.12 comes with. Most types have one
-/// gauge.
+/// Returns a metric name suffix for each value of a type. The table covers the types that collectd 5.12 comes with.
+/// Most types have a single value, which is a gauge.
 #[rustfmt::skip]
 pub(super) fn endings(type_name: &str) -> &'static [&'static str] {
     match type_name {

@@ -13,7 +13,7 @@ use crate::push::scan::{integer, ms_of_seconds, number};
 const MAX_LAYOUT_BYTES: usize = 100;
 
 /// The pieces of Go's time layouts, each with its `strptime` equivalent. If one piece is a prefix of another, the
-/// longer one comes first.
+/// longer piece comes first.
 const LAYOUT_PIECES: [(&str, &str); 28] = [
     ("January", "%B"),
     ("Jan", "%b"),

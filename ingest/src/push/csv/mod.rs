@@ -67,7 +67,8 @@ pub(super) fn decode(body: &[u8], sink: &mut Sink<'_>) -> Result<(), DecodeError
             let behind = table.row.read(start);
             let is_comment = line.starts_with(b"#") && table.width.is_none() && !table.is_data();
             if table.row.has_wrong_quotes || is_comment {
-                // The lines that a stray quote has consumed are read again, so they count towards the work limit.
+                // Only the first line of this row is consumed. If a quote made the row span further lines, these are
+                // read again, so they count towards the work limit.
                 sink.spend(rest.len().saturating_sub(behind.len()))?;
             } else {
                 rest = behind;
@@ -107,7 +108,7 @@ struct Table<'a> {
     row: Row,
     is_delimiter_given: bool,
     decimal_sign: Option<u8>,
-    /// The width of the first row that has all columns.
+    /// The number of cells in the first row that has all the columns that `format` names.
     width: Option<usize>,
     has_data: bool,
     labels: LabelSet,
@@ -273,7 +274,8 @@ impl<'a> Table<'a> {
             (_, Some(_)) => {
                 return Err("a value has a comma; add decimal=comma, or leave out separators of thousands");
             }
-            // Locales that separate cells by semicolons mostly write a thousand as 1.000.
+            // Refuse a value such as `1.000` if the delimiter is a semicolon, because locales with that delimiter
+            // mostly write a thousand that way.
             (None, None) if self.row.delimiter == b';' && may_have_thousands(cell) => {
                 return Err("the point in a value may separate thousands; if it doesn't, add decimal=point");
             }

@@ -38,14 +38,14 @@ impl Row {
         }
     }
 
-    /// Returns the text of a cell, without its quotes and the blanks around them. `index` counts from 0.
+    /// Returns the text of a cell, without its quotes and without the blanks around the cell. `index` counts from 0.
     pub(super) fn cell(&self, index: usize) -> &[u8] {
         self.cells
             .get(index)
             .map_or(&[], |cell| &self.texts[cell.clone()])
     }
 
-    /// Reads the row that `rest` begins with. Returns what follows it.
+    /// Reads the row at the start of `rest`, and returns the bytes that follow the row.
     pub(super) fn read<'a>(&mut self, mut rest: &'a [u8]) -> &'a [u8] {
         self.reader.reset();
         self.cells.clear();
@@ -89,7 +89,8 @@ impl Row {
             match result {
                 ReadFieldResult::InputEmpty => {}
                 ReadFieldResult::OutputFull => self.texts.resize(self.texts.len() * 2, 0),
-                // Unless the body has ended, the last byte is a delimiter or the end of a line.
+                // Unless the body has ended, the last byte that was read is a delimiter or the end of a line, so it is
+                // left out of the cell.
                 ReadFieldResult::Field { record_end } => return (&all[..taken - read.min(1)], record_end),
                 ReadFieldResult::End => return (&[], true),
             }

@@ -26,16 +26,17 @@ pub(super) struct Resource {
     promoted: ByName,
     /// `job` and `instance`.
     target: ByName,
-    /// The labels of `target_info`. `None` if that series would carry no information, or if no other series could be
-    /// joined with it.
+    /// The labels of the series `target_info`. `None` if the resource has only `IDENTIFYING` attributes, so that the
+    /// series would carry no information. Also `None` if there is neither `job` nor `instance`, so that no other series
+    /// could be joined with it.
     pub(super) target_info: Option<LabelSet>,
 }
 
 /// The labels that all points of a scope have.
 pub(super) struct Shared {
     all: LabelSet,
-    /// The labels that take precedence over a point's attributes. For the other shared labels, the point's attributes
-    /// win.
+    /// The shared labels that take precedence over a point's attributes of the same name. For the other shared labels,
+    /// the point's attributes win.
     fixed: ByName,
 }
 
@@ -121,8 +122,8 @@ pub(super) struct PointLabels {
 }
 
 impl PointLabels {
-    /// Reads the labels of a point from the attributes in `field`, of which there may be at most `max`. A label with
-    /// the name `reserved` is dropped.
+    /// Reads the labels of a point from the attributes in `field`. Fails if there are more than `max` attributes. A
+    /// label with the name `reserved` is dropped.
     pub(super) fn read(
         &mut self,
         (point, field): (Message<'_>, u32),

@@ -1,5 +1,6 @@
-//! The field numbers of OTLP's messages for metrics, and of those that all signals share. Fields that `Message::parts` and
-//! `Message::numbers` read by position are named where they are read.
+//! The field numbers of OTLP's messages for metrics, and of the messages that all signals share. Fields that
+//! `Message::parts` and `Message::numbers` read by position have no constant here. They get their names in the pattern
+//! that receives them.
 
 pub(super) const REQUEST_RESOURCE_METRICS: u32 = 1;
 pub(super) const RESOURCE_SCOPE_METRICS: u32 = 2;

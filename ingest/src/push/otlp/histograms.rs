@@ -8,7 +8,8 @@ use crate::{BucketSpan, HistogramRef, WireCount, wire};
 const MAX_BUCKETS: usize = 16 << 10;
 const TOO_MANY: &str = "it has more than 16,384 buckets";
 const TOO_LARGE: &str = "a bucket's count or index is too large";
-/// The range of valid schemas of native histograms.
+/// The valid exponential schemas of native histograms range from `COARSEST` to `FINEST`. `CUSTOM` is the schema for
+/// custom buckets.
 const COARSEST: i32 = -4;
 const FINEST: i32 = 8;
 const CUSTOM: i32 = -53;

@@ -1,4 +1,4 @@
-//! Converts OpenTelemetry's JSON to protobuf, so that one translation serves both encodings.
+//! Converts OpenTelemetry's JSON to protobuf, so that the same decoders serve both encodings.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -11,7 +11,7 @@ use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
 /// The maximum nesting depth of arrays and maps in a log record. Deeper values are truncated.
 pub(crate) const MAX_LINE_VALUE_DEPTH: usize = 20;
-/// The error for a point's attribute whose nesting exceeds [`MAX_DEPTH`] protobuf messages.
+/// The error for a point's attribute that is nested more than [`MAX_DEPTH`] protobuf messages deep.
 const TOO_DEEP: &str =
     "an attribute is nested too deeply: JSON takes 8 levels of maps; flatten it, or send protobuf";
 const SEVERITY_PREFIX: &str = "SEVERITY_NUMBER_";
@@ -21,11 +21,12 @@ const SEVERITY_PREFIX: &str = "SEVERITY_NUMBER_";
 enum Type {
     Text,
     Hex,
-    /// The id of a trace or span. If it is not hexadecimal, only its span is rejected.
+    /// The id of a trace or span. If it is not hexadecimal, only the span that contains it is rejected, and not the
+    /// whole request.
     Id,
-    /// The id of a trace or span in a log record. The record is kept however the id is written.
+    /// The id of a trace or span in a log record. The record is kept no matter how the id is written.
     LineId,
-    /// The time of a log record. The record is kept however large the time is.
+    /// The time of a log record. The record is kept no matter how large the time is.
     LineTime,
     Base64,
     Varint,
@@ -67,7 +68,7 @@ enum Type {
     List(&'static Type),
 }
 
-/// Returns the number and type of a field of a message, if the translation uses it.
+/// Returns the number and type of the field `name` of a message, or `None` if the decoders don't use that field.
 fn field(message: Type, name: &str) -> Option<(u32, Type)> {
     Some(match (message, name) {
         (Request, "resourceMetrics") => (1, ResourceMetrics),
@@ -130,8 +131,8 @@ fn field(message: Type, name: &str) -> Option<(u32, Type)> {
         (AnyValue, "kvlistValue") => (6, List(&KeyValue)),
         (AnyValue, "bytesValue") => (7, Base64),
         (List(item), "values") => (1, *item),
-        // The Collector also accepts the field names of the `.proto` files. If we ignored them, their data would be
-        // acknowledged and lost.
+        // Like the OpenTelemetry Collector, also accept the snake-case field names of the `.proto` files. If such
+        // fields were ignored, their data would be acknowledged and lost.
         _ if name.contains('_') => return field(message, &camel_case(name)),
         _ => return field_of_spans(message, name),
     })
@@ -313,8 +314,8 @@ impl Writer {
             return Err(DecodeError::too_large(self.limit, self.out.len(), self.max_bytes).into());
         }
         let (number, kind) = match kind {
-            // JavaScript's SDK sends every whole number as `intValue`, however large. Convert one that doesn't fit to a
-            // `doubleValue`.
+            // JavaScript's SDK sends every whole number as `intValue`, no matter how large it is. A number that doesn't
+            // fit into an `i64` is converted to a `doubleValue`.
             IntValue if is_huge(value) => (4, Double),
             IntValue => (number, Varint),
             _ => (number, kind),
@@ -349,7 +350,8 @@ impl Writer {
                 .extend(value.number().ok_or("expected a number")?.to_le_bytes()),
             Text => match text() {
                 Ok(text) => self.out.extend(text.bytes()),
-                // JavaScript's SDK can cut a long value within a surrogate pair.
+                // In spans and log records, accept half of a surrogate pair, because JavaScript's SDK can cut a long
+                // value in the middle of a pair.
                 Err(what) if !matches!(self.request, Request) => {
                     self.out.extend(value.broken_text().ok_or(what)?)
                 }
@@ -369,7 +371,8 @@ impl Writer {
             message => self.message(message, value, depth + 1)?,
         }
         if key == len_key(number) {
-            // The length prefix is only known once the content is written.
+            // The length is known only after the content is written. So append the length prefix, and rotate it to the
+            // front of the content.
             let end = self.out.len();
             put_varint(&mut self.out, (end - start) as u64);
             self.out[start..].rotate_left(end - start);
@@ -395,7 +398,7 @@ fn is_huge(value: Json<'_>) -> bool {
             .is_some_and(|number| number.is_finite() && number.abs() >= 9e18)
 }
 
-/// The 64 bits of a number, a boolean or an enum.
+/// Returns a whole number, a boolean or the name of an enum value as the 64 bits that protobuf encodes.
 fn whole(value: Json<'_>) -> Option<i64> {
     match &*value.text()? {
         "false" | "AGGREGATION_TEMPORALITY_UNSPECIFIED" => Some(0),

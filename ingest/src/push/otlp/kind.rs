@@ -2,7 +2,7 @@
 
 use super::fields::{exponential_point, histogram_point, number_point, summary_point};
 
-/// Stands for a field that doesn't exist. Protobuf numbers fields from 1, so it matches none.
+/// The number for a field that a message doesn't have. It matches no field, because protobuf numbers fields from 1.
 const NO_FIELD: u32 = 0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

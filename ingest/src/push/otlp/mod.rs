@@ -25,30 +25,31 @@ use crate::{DecodeError, MetadataRef};
 const DELTA: u64 = 1;
 const CUMULATIVE: u64 = 2;
 
-/// The interval between samples of `target_info`, which is half of the lookback of queries.
+/// The interval between samples of `target_info`, which is half of the default lookback delta of queries.
 const TARGET_INFO_STEP_MS: i64 = 150_000;
 /// The longest time range that is filled with samples of `target_info`. Without this limit, one wrong timestamp could
 /// produce millions of samples.
 const TARGET_INFO_SPAN_MS: i64 = 86_400_000;
 
-/// How names and labels are made. The default is that of Prometheus.
+/// The settings for translating OpenTelemetry's metrics to metric names and labels. The defaults are those of
+/// Prometheus.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Translation {
-    /// Names keep their dots and other characters.
+    /// Whether names keep their dots and other special characters, instead of getting `_` in their place.
     pub keep_utf8: bool,
-    /// Names get no unit and no `_total`.
+    /// Whether metric names get no suffixes, such as the unit and `_total`.
     pub without_suffixes: bool,
-    /// Resource attributes that every series gets.
+    /// The resource attributes that are promoted, which means that every series of the resource gets them as labels.
     pub promote: Vec<String>,
-    /// All resource attributes are promoted, except those in `ignore`.
+    /// Whether all resource attributes are promoted, except those in `ignore`.
     pub promote_all: bool,
-    /// See `promote_all`.
+    /// The resource attributes that `promote_all` doesn't promote.
     pub ignore: Vec<String>,
-    /// `target_info` also has the attributes that `job` and `instance` are made of.
+    /// Whether `target_info` also has the attributes that `job` and `instance` are made of.
     pub keep_identifying: bool,
-    /// Every series gets name, version and attributes of its scope.
+    /// Whether every series gets the name, the version, the schema URL and the attributes of its scope as labels.
     pub promote_scope: bool,
-    /// Histograms with explicit bounds become native ones with custom buckets.
+    /// Whether histograms with explicit bounds become native histograms with custom buckets.
     pub custom_buckets: bool,
 }
 

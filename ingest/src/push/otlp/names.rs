@@ -1,4 +1,5 @@
-//! Names of metrics and labels: `http.server.duration` in `s` is `http_server_duration_seconds`.
+//! Translates the names of metrics and labels. For example, the metric `http.server.duration` with the unit `s` becomes
+//! `http_server_duration_seconds`.
 
 use super::Translation;
 use super::kind::Kind;
@@ -53,7 +54,7 @@ impl MetricName {
     /// before `_per`.
     fn spell_unit(&mut self, unit: &[u8], keep_utf8: bool) -> usize {
         let sides: [&[u8]; 2] = split_once(unit, b'/').unwrap_or((unit, b"")).into();
-        // Braces hold a remark, as in `{request}`.
+        // A part with braces is an annotation, as in `{request}`, and is left out.
         let [main, per] = sides.map(|side| {
             if side.contains(&b'{') || side.contains(&b'}') {
                 &[]

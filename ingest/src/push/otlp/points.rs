@@ -15,7 +15,7 @@ const STALE: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 /// The maximum total number of characters in an exemplar's labels. If the labels have more, only the trace and span ids
 /// are kept.
 const MAX_EXEMPLAR_CHARS: usize = 128;
-/// The limit on a point's exemplars. Further ones are left out. SDKs send at most one for each bucket.
+/// The maximum number of exemplars of a point. Further exemplars are left out. SDKs send at most one for each bucket.
 const MAX_EXEMPLARS: usize = 1_024;
 
 /// What the points of a metric have in common.
@@ -27,11 +27,11 @@ pub(super) struct Metric<'a> {
     pub(super) shared: &'a Shared,
 }
 
-/// Reads one point after another.
+/// A reader of data points, which keeps its buffers from one point to the next.
 #[derive(Default)]
 pub(super) struct Points {
     labels: PointLabels,
-    /// The first and the last time of the points that were accepted.
+    /// The earliest and the latest time of the resource's points that were accepted so far.
     pub(super) times_ms: Option<(i64, i64)>,
 }
 

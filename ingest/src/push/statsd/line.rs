@@ -50,7 +50,8 @@ impl<'a> Line<'a> {
         let has_tags_in_name = name.len() < head.len();
         let mut parts = SmallVec::<ValueGroup<'a>, 1>::new();
         let mut time_ms = None;
-        // The values whose type has not been read yet. After a type or a rate, a colon begins the next group of values.
+        // `waiting` holds the values whose type has not been read yet. After a type or a rate, a colon begins the next
+        // group of values.
         let mut waiting = Some(values);
         for section in sections {
             let (word, next) = split_once(section, b':').map_or((section, None), |(a, b)| (a, Some(b)));
@@ -71,15 +72,16 @@ impl<'a> Line<'a> {
                 (None, [b'T', time @ ..], _) => {
                     time_ms = integer(time).filter(|time| *time > 0).map(ms_by_size).or(time_ms);
                 }
-                // Ignore unknown sections. Datadog's agent does the same, so its clients add new ones freely.
+                // Ignore unknown sections. Datadog's agent does the same, so Datadog's clients feel free to add new
+                // sections.
                 _ => {}
             }
         }
         if waiting.is_some() {
             return Err(MALFORMED);
         }
-        // In `a,host=b:80:1|c`, 80 is a port and not a value. So a line with tags in its name may have several values
-        // only if it is a timer.
+        // In `a,host=b:80:1|c`, 80 is a port and not a value. To avoid misreading such a line, a line with tags in its
+        // name may have several values only if it is a timer.
         if has_tags_in_name && parts[0].kind != Kind::Timer && parts[0].values.contains(&b':') {
             return Err("a tag in the name can't have a colon");
         }
@@ -113,7 +115,8 @@ impl<'a> ValueGroup<'a> {
         })
     }
 
-    /// Returns the values. The member of a set may contain colons, or be empty. Other empty values are skipped.
+    /// Returns the values. For a set, the whole text is one member, which may contain colons or be empty. For the other
+    /// types, empty values are skipped.
     pub(super) fn values(&self) -> impl Iterator<Item = &'a [u8]> {
         self.values
             .split(|byte| *byte == b':' && self.kind != Kind::Set)
@@ -133,9 +136,9 @@ impl<'a> ValueGroup<'a> {
     }
 }
 
-/// Moves the tags out of `a.[k=v,l=w]b` (SignalFx), `a,k=v,l=w` (Telegraf), `a;k=v;l=w` (Graphite) or `a#k=v,l=w`
-/// (Librato). Returns the remaining name. Names such as `Users#show`, `get(a,b)` and `cell[1,2]` have no tags, since
-/// they lack `=`.
+/// Adds the tags that are embedded in a name to `tags`, and returns the remaining name. The forms are `a.[k=v,l=w]b`
+/// (SignalFx), `a,k=v,l=w` (Telegraf), `a;k=v;l=w` (Graphite) and `a#k=v,l=w` (Librato). Names such as `Users#show`,
+/// `get(a,b)` and `cell[1,2]` have no tags, since they lack `=`.
 fn without_tags<'a>(head: &'a [u8], tags: &mut LabelSet) -> Cow<'a, [u8]> {
     let before_equals = split_once(head, b'=').map_or(&[][..], |(before, _)| before);
     let in_brackets = memchr::memrchr2(b'[', b']', before_equals)

@@ -1,4 +1,5 @@
-//! StatsD and DogStatsD: `name:1.5|type|@0.1|#tag:value`. Lines are events, which are gathered until a flush.
+//! Reads StatsD and DogStatsD: `name:1.5|type|@0.1|#tag:value`. Each line reports events, which are aggregated in
+//! memory until the next flush turns them into samples.
 
 mod line;
 
@@ -84,7 +85,7 @@ impl Gathered {
     ) -> Result<Decoded, DecodeError> {
         Sink::fill(batch, context, false, |sink| {
             sink.lines(lines, |sink, line| {
-                // Events and service checks of DogStatsD.
+                // Skip DogStatsD's events and service checks, which are not metrics.
                 if line.starts_with(b"_e{") || line.starts_with(b"_sc|") {
                     sink.decoded.skipped += 1;
                     return Ok(());
@@ -118,7 +119,8 @@ impl Gathered {
         let is_full = self.used_bytes >= self.max_bytes;
         let series = match self.series.entry(key) {
             Entry::Occupied(known) => known.into_mut(),
-            // Half of the memory is reserved for the buckets and members of the existing series.
+            // A new series is refused once half of the memory is used, so that the other half remains for the buckets
+            // and set members of the existing series.
             Entry::Vacant(_) if self.used_bytes >= self.max_bytes / 2 => return Err(FULL),
             Entry::Vacant(new) => {
                 let series = Series {
@@ -138,8 +140,9 @@ impl Gathered {
         self.used_bytes -= series.bytes();
         for part in line.parts.iter().filter(|part| part.kind == kind) {
             for value in part.values() {
-                // In plain StatsD, a gauge value with a sign is added to the old value. A line with a time is
-                // DogStatsD, where the sign is just part of the value, so start from zero.
+                // In plain StatsD, a gauge value with a sign is added to the old value. But a line with a time comes
+                // from DogStatsD, where the sign is just part of the value. So for such a line, the gauge is reset to
+                // zero first.
                 if kind == Kind::Gauge && line.time_ms.is_some() {
                     series.state = State::new(kind);
                 }
