@@ -6,7 +6,7 @@ use std::ops::Range;
 use crate::DecodeError;
 use crate::wire::{self, end_of_field, len_key, malformed, put_varint, varint_len};
 
-/// Field key of `TimeSeries.labels`; frames each label in raw label bytes.
+/// The key of the field `TimeSeries.labels`. In raw label bytes, each label is one such field.
 pub(crate) const LABELS: u32 = len_key(1);
 pub(crate) const LABEL_NAME: u32 = len_key(1);
 pub(crate) const LABEL_VALUE: u32 = len_key(2);
@@ -17,7 +17,8 @@ pub(crate) fn field_len(len: usize) -> usize {
     1 + varint_len(len as u64) + len
 }
 
-/// Appends a label field of remote write 1.0, whose value comes in pieces. Returns where its name ends.
+/// Appends a label field of remote write 1.0. The label's value is the concatenation of the pieces in `value`. Returns
+/// the offset in `out` at which the label's name ends.
 #[inline(always)]
 pub fn put_label(out: &mut Vec<u8>, name: &[u8], value: &[&[u8]]) -> usize {
     let value_len: usize = value.iter().map(|piece| piece.len()).sum();
@@ -44,8 +45,8 @@ fn put_head(out: &mut Vec<u8>, key: u32, len: usize) {
 /// plain form, which every known sender writes, a label has a name, a value and nothing else, and takes less than 128
 /// bytes.
 ///
-/// This is most of the work of decoding. So it reads the four bytes in front of a name with one load, and advances to
-/// the next label by just adding the length.
+/// Skipping labels is most of the work of decoding. So this function reads the four bytes in front of a name with one
+/// load, and advances to the next label by just adding the length.
 #[inline(always)]
 pub(crate) fn end_of_plain_labels(msg: &[u8], mut pos: usize) -> usize {
     while let Some(span) = plain_label(msg, pos) {
@@ -80,7 +81,7 @@ pub(crate) struct LabelSpan {
     pub(crate) value: Range<usize>,
 }
 
-/// Reads a `Label` that starts at `pos` and ends with `msg`.
+/// Reads a `Label` that starts at `pos` and extends to the end of `msg`.
 pub(crate) fn read_label(msg: &[u8], mut pos: usize) -> Result<LabelSpan, DecodeError> {
     let mut span = LabelSpan {
         name: 0..0,

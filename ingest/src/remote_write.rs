@@ -22,7 +22,8 @@ use crate::{DecodeError, DecodeLimits, decompress_snappy};
 
 const TIMESERIES: u32 = len_key(1);
 const METADATA: u32 = len_key(3);
-/// Top-level fields of `io.prometheus.write.v2.Request`, chosen to be unused by 1.0.
+/// The top-level fields of `io.prometheus.write.v2.Request`. Remote write 1.0 doesn't use their numbers, so they reveal
+/// a request of the wrong version.
 const V2_SYMBOLS: u32 = len_key(4);
 const V2_TIMESERIES: u32 = len_key(5);
 
@@ -75,8 +76,8 @@ pub(crate) fn walk_request(
     let raw = std::mem::take(&mut batch.bytes);
     let result = walk_message(&raw, series_key, limits, batch);
     batch.bytes = raw;
-    // Append the labels that were copied to the side buffer. Their ranges point to this position, right after the
-    // request; see `LabelRun`.
+    // Append the labels that were copied to the side buffer `gathered`. Their ranges already point to this position,
+    // right after the request; see `LabelRun`.
     batch.bytes.extend_from_slice(&batch.gathered);
     batch.gathered.clear();
     if result.is_err() {
@@ -237,9 +238,9 @@ fn read_sample(raw: &[u8], at: Range<usize>) -> Result<(i64, f64), DecodeError> 
     }
 }
 
-/// Reads a sample in the form that nearly all have: the value, then the timestamp. Returns `None` for any other form.
-/// To read the varint with one load, this also loads bytes after the sample, so it may also return `None` for the last
-/// sample of a request.
+/// Reads a sample in the form that nearly all samples have: the value, then the timestamp. Returns `None` for any other
+/// form. To read the varint with one load, this also loads bytes after the sample, so it may also return `None` for the
+/// last sample of a request.
 #[inline(always)]
 pub(crate) fn plain_sample(raw: &[u8], at: Range<usize>) -> Option<(i64, f64)> {
     let [value_key, rest @ ..] = raw.get(at.start..)?.first_chunk::<18>()?;
@@ -252,7 +253,7 @@ pub(crate) fn plain_sample(raw: &[u8], at: Range<usize>) -> Option<(i64, f64)> {
     plain.then(|| (timestamp_ms.cast_signed(), f64::from_le_bytes(*value)))
 }
 
-/// Reads a `Sample` that starts at `pos` and ends with `msg`. Fields left out are zero.
+/// Reads a `Sample` that starts at `pos` and extends to the end of `msg`. Missing fields are zero.
 #[inline(never)]
 fn read_any_sample(msg: &[u8], mut pos: usize) -> Result<(i64, f64), DecodeError> {
     let mut timestamp_ms = 0;

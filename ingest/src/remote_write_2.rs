@@ -42,7 +42,7 @@ const HISTOGRAMS: u32 = len_key(3);
 const EXEMPLARS: u32 = len_key(4);
 const METADATA: u32 = len_key(5);
 const CREATED_TIMESTAMP: u32 = varint_key(6);
-/// The fields of a series that may have only one wire type.
+/// The keys of the fields of a series that are refused if they have another wire type.
 const SERIES_KEYS: [u32; 5] = [SAMPLES, HISTOGRAMS, EXEMPLARS, METADATA, CREATED_TIMESTAMP];
 
 const SAMPLE_VALUE: u32 = fixed64_key(1);
@@ -100,7 +100,7 @@ impl Request2 {
         while pos < raw.len() {
             let key = wire::key(raw, &mut pos)?;
             if key != TIMESERIES {
-                // Already validated by `find_symbols`.
+                // Skip all other fields. `find_symbols` has already validated them.
                 wire::skip_unknown(raw, &mut pos, key, &[])?;
                 continue;
             }
@@ -265,8 +265,8 @@ impl Walk<'_> {
         }
     }
 
-    /// Reads the `Exemplar` that starts at `pos` and ends with `msg`. If its labels are invalid, only the exemplar is
-    /// refused.
+    /// Reads the `Exemplar` that starts at `pos` and extends to the end of `msg`. If its labels are invalid, only the
+    /// exemplar is refused.
     fn exemplar(&mut self, msg: &[u8], mut pos: usize) -> Result<(), DecodeError> {
         let mut timestamp_ms = 0;
         let mut value = 0f64;
@@ -297,7 +297,8 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Writes out the labels of the series that was read, and its metadata.
+    /// Writes the labels and the metadata of the series that was just read into the batch. Returns the range of the
+    /// labels in the batch's bytes.
     fn name(&mut self, description: &Description, firsts: FirstIndexes) -> Result<Range<usize>, ErrorScope> {
         let batch = &mut *self.batch;
         let labels = self
@@ -373,7 +374,7 @@ struct Description {
 }
 
 impl Description {
-    /// Reads the message that starts at `pos` and ends with `msg`.
+    /// Reads the `Metadata` that starts at `pos` and extends to the end of `msg`.
     fn read(&mut self, msg: &[u8], mut pos: usize) -> Result<(), DecodeError> {
         while pos < msg.len() {
             match wire::key(msg, &mut pos)? {
@@ -389,7 +390,8 @@ impl Description {
     }
 }
 
-/// Reads the `Sample` at `at` in `raw`: its time, value and start timestamp, 0 for none.
+/// Reads the `Sample` in the range `at` of `raw`. Returns its time, its value and its start timestamp, which is 0 if it
+/// has none.
 #[inline]
 fn read_sample(raw: &[u8], at: Range<usize>) -> Result<(i64, f64, i64), DecodeError> {
     if let Some((timestamp_ms, value)) = plain_sample(raw, at.clone()) {

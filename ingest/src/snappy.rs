@@ -6,15 +6,14 @@ use crate::DecodeError;
 /// 2-byte offset).
 const MAX_EXPANSION: usize = 22;
 
-/// Decompresses the snappy block `body` into `out`, replacing what it held. `max_bytes` bounds the
-/// decompressed size.
+/// Decompresses the snappy block `body` into `out`, replacing what it held. `max_bytes` bounds the decompressed size.
 ///
-/// The length that the block declares is checked against `max_bytes`, and against what a body of
-/// this size can expand to at all, before memory is reserved for it.
+/// The length that the block declares is checked before memory is reserved for it. It must exceed neither `max_bytes`
+/// nor the largest size to which a body of this length can expand.
 ///
 /// # Errors
-/// [`DecodeError::TooLarge`] for a declared length above `max_bytes`, [`DecodeError::Snappy`] for
-/// anything that is not exactly one intact block. `out` is empty then.
+/// [`DecodeError::TooLarge`] for a declared length above `max_bytes`, [`DecodeError::Snappy`] for anything that is not
+/// exactly one intact block. `out` is empty then.
 pub fn decompress_snappy(body: &[u8], max_bytes: usize, out: &mut Vec<u8>) -> Result<(), DecodeError> {
     let result = decompress(body, max_bytes, out);
     if result.is_err() {

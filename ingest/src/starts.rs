@@ -13,7 +13,8 @@ pub struct Start {
 }
 
 impl Start {
-    /// The start that a sender gave, if any. Queries decide how to interpret it.
+    /// Returns the `Start` of a sample, or `None` if `start_ms` is 0, which means that the sender gave none. The value
+    /// isn't validated, because queries decide how to interpret it.
     #[inline]
     pub(crate) fn of_sample(series: usize, timestamp_ms: i64, start_ms: i64) -> Option<Start> {
         (start_ms != 0).then_some(Start {

@@ -9,11 +9,11 @@ use crate::raw_labels::{LABEL_NAME, LABEL_VALUE, LABELS};
 use crate::wire::{self, end_of_field, put_varint, repeated, varint_key, varint_len};
 use crate::{DecodeError, DecodeLimits, InvalidReason};
 
-/// How many bytes of labels are expanded for an error message.
+/// The maximum number of bytes of labels that are expanded for an error message.
 const SHOWN_BYTES: usize = 1_024;
 
-/// The texts of a request. Each takes at least two bytes in the request and four bytes here, which bounds this table's
-/// memory.
+/// The symbols of a request. Each symbol takes at least two bytes in the request and four bytes here, so this table's
+/// memory is bounded by the size of the request.
 #[derive(Debug, Default)]
 pub(crate) struct Symbols {
     /// The offset in the request of each symbol's length prefix. The text follows the prefix.
@@ -71,7 +71,7 @@ impl SymbolsError {
     }
 }
 
-/// Whether an error refuses the whole request or only a part of it.
+/// An error that refuses either one series or exemplar, or the whole request.
 pub(crate) enum ErrorScope {
     One(SymbolsError),
     Request(DecodeError),
@@ -122,8 +122,9 @@ impl Symbols {
         })
     }
 
-    /// Appends labels to `bytes` as fields of a `TimeSeries` of 1.0. Everything that is appended for a request counts
-    /// towards its size limit, because a single byte can refer to a symbol of a megabyte.
+    /// Expands label references, and appends the labels to `bytes` in the encoding of remote write 1.0. Returns their
+    /// range in `bytes`. Everything that is appended counts towards the request's size limit, because a one-byte
+    /// reference can refer to a symbol of a megabyte.
     pub(crate) fn write_labels(
         &self,
         raw: &[u8],
@@ -209,8 +210,8 @@ fn max_references(limits: &DecodeLimits) -> usize {
     limits.max_labels_per_series.saturating_mul(2)
 }
 
-/// Reads a repeated `uint32`. It stops storing values at one more than the limit, which is enough for the caller to
-/// detect that there are too many.
+/// Reads a repeated `uint32` field of label references into `out`. `out` stops growing at one reference more than the
+/// limit, which is enough for the caller to detect that there are too many.
 #[inline]
 pub(crate) fn read_references(
     msg: &[u8],

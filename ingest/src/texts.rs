@@ -1,5 +1,5 @@
-//! Creates the texts of spans and lines. It truncates them to their limits, shares one allocation among equal texts,
-//! and counts the memory of the request.
+//! Creates the texts of spans and lines. Texts are truncated to their limits, equal texts share one allocation, and
+//! their memory is counted against the limit of the request.
 
 use std::sync::Arc;
 
@@ -29,14 +29,15 @@ fn last_characters(bytes: &[u8], max_bytes: usize) -> String {
 
 /// The state of one request.
 pub(crate) struct Texts {
-    /// About how much memory has been allocated.
+    /// The approximate memory that has been allocated for the request.
     pub(crate) memory_bytes: usize,
     /// Set whenever something is truncated or dropped to fit the limits.
     pub(crate) has_truncated: bool,
     max_memory_bytes: usize,
     /// The name of `max_memory_bytes` in error messages.
     limit: &'static str,
-    /// Recent texts by their hash. A collision only costs an allocation, so no input can make this slow.
+    /// A cache of recent texts, indexed by their hash. A collision only costs an allocation, so no input can make
+    /// lookups slow.
     recent: Vec<Option<Text>>,
     empty: Text,
 }
@@ -96,8 +97,9 @@ impl Texts {
         } else {
             self.has_truncated = true;
             let room = max_bytes.saturating_sub(TRUNCATION_MARK.len());
-            // If the text has several lines, keep its end too, because it may be a stack trace under any key. The end
-            // of a stack trace matters: in Python it has the line that raised the error, and in Java it has the cause.
+            // If the text has several lines, keep its end too, because it may be a stack trace, whatever attribute it
+            // is in. The end of a stack trace matters: in Python it has the line that raised the error, and in Java it
+            // has the cause.
             let has_lines = memchr::memchr(b'\n', bytes).is_some();
             let tail = last_characters(bytes, if has_lines { room / 2 } else { 0 });
             let end = (0..=room - tail.len()).rfind(|end| valid.is_char_boundary(*end));

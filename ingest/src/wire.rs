@@ -68,9 +68,10 @@ fn long_varint(msg: &[u8], pos: &mut usize) -> Result<u64, DecodeError> {
     }
 }
 
-/// Returns the value and length of the varint in the low bytes of `word`, unless it is longer than 8 bytes.
+/// Returns the value and length of the varint in the low bytes of `word`, or `None` if the varint is longer than 8
+/// bytes.
 ///
-/// A timestamp takes 6 bytes, and this decodes them without a branch for each.
+/// A timestamp takes 6 bytes, and this function decodes them without a branch for each byte.
 #[inline(always)]
 pub(crate) fn varint_of_word(word: u64) -> Option<(u64, usize)> {
     let last_bytes = !word & 0x8080_8080_8080_8080;
@@ -236,7 +237,7 @@ pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// Bytes that [`put_varint`] writes for `value`.
+/// Returns the number of bytes that [`put_varint`] writes for `value`.
 pub(crate) fn varint_len(value: u64) -> usize {
     (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
 }
@@ -276,7 +277,8 @@ mod tests {
 
     #[test]
     fn groups_are_skipped_whole_and_bounded() {
-        // group 5 { 1: varint 1, group 6 {} } then a marker byte
+        // The bytes are the rest of group 5, which holds the varint field 1 and an empty group 6. A marker byte follows
+        // the group.
         let bytes = [0x08, 0x01, 0x33, 0x34, 0x2c, 0x77];
         let mut pos = 0;
         skip_unknown(&bytes, &mut pos, (5 << 3) | GROUP_START, &[]).unwrap();

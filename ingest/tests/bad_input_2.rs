@@ -28,7 +28,7 @@ fn symbols() -> Vec<u8> {
         .collect()
 }
 
-/// A sample at 1 with value 0.
+/// Encodes a sample with the timestamp 1 and the value 0.
 fn sample() -> Vec<u8> {
     field(2, &[0x10, 1])
 }

@@ -86,7 +86,8 @@ proptest! {
         }
     }
 
-    /// A write stream needs the hash of each series to keep its samples in order.
+    /// A write stream needs the hash of each series to keep the series' samples in order. So every series that can be
+    /// decoded must have a hash.
     #[test]
     fn no_damaged_request_is_stored_with_a_series_that_has_no_hash(request in request(), at: usize, byte: u8) {
         let mut raw = request.encode_to_vec();

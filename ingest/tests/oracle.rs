@@ -184,7 +184,8 @@ fn check_against_prost(raw: &[u8], batch: &mut Batch) {
         let values: Vec<f64> = theirs.samples.iter().map(|sample| sample.value).collect();
         assert_eq!(bits(ours.values()), bits(&values));
         let exemplars: Vec<Exemplar> = ours.exemplars().map(exemplar_message).collect();
-        // Debug distinguishes NaNs from numbers and -0 from 0; the bits are compared below.
+        // Compare the `Debug` output, in which a NaN equals a NaN, and -0 differs from 0. The exact bits are compared
+        // below.
         assert_eq!(format!("{exemplars:?}"), format!("{:?}", theirs.exemplars));
         let value = |bytes: &[Exemplar]| bytes.iter().map(|e| e.value.to_bits()).collect::<Vec<_>>();
         assert_eq!(value(&exemplars), value(&theirs.exemplars));

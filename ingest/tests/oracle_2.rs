@@ -82,8 +82,8 @@ impl Symbols {
     }
 }
 
-/// Translates a request of 1.0 to 2.0. The samples get start timestamps from `starts`, which must not change anything
-/// else.
+/// Translates a request of remote write 1.0 to 2.0. The samples get start timestamps from `starts`. These timestamps
+/// must not affect anything else that is decoded.
 fn translated(request: &WriteRequest, starts: &[i64]) -> Request2 {
     let mut symbols = Symbols(vec![vec![]]);
     let mut starts = starts.iter().copied().cycle();

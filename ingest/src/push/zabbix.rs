@@ -1,5 +1,5 @@
-//! Reads the messages that Zabbix's senders and active agents send to a server, and those that a server's connector
-//! forwards.
+//! Reads the messages that Zabbix's senders and active agents send to a server, and the values that a Zabbix server
+//! forwards through a connector.
 
 use std::borrow::Cow;
 
@@ -105,7 +105,8 @@ pub(super) fn decode_connector(body: &[u8], sink: &mut Sink<'_>) -> Result<(), D
             "groups",
             "item_tags",
         ])?;
-        // 0 is a float, 3 a whole number; the others are texts, logs and bytes.
+        // Only the types 0 (float) and 3 (whole number) are stored. The other types are texts, logs and bytes, which
+        // are skipped.
         if !matches!(
             kind.integer().ok_or("expected an item value with its `type`")?,
             0 | 3

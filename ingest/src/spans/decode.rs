@@ -46,7 +46,7 @@ pub fn decode_json(
 
 impl<const N: usize> Fields<'_, N> {
     /// Reads the attributes in the field `number`. Also returns how many attributes were dropped, either by this
-    /// decoder or by the sender. OTLP always has the sender's count in the next field.
+    /// decoder or by the sender. OTLP always has the sender's count in the field `number + 1`.
     #[inline]
     fn attributes(
         &self,
@@ -108,8 +108,8 @@ impl Decoder {
         self.decoded
     }
 
-    /// Reads a `Resource` and an `InstrumentationScope`. Their bytes count towards the memory limit too, because the
-    /// caller keeps them.
+    /// Builds a stream from an encoded `Resource` and an encoded `InstrumentationScope`. These encoded bytes count
+    /// towards the memory limit too, because the caller keeps them.
     pub(super) fn source_of(&mut self, resource: &[u8], scope: &[u8]) -> Result<Source, DecodeError> {
         self.reader.texts.spend(resource.len() + scope.len())?;
         let of_resource = self.resource(Message::new(resource), Message::default())?;
@@ -308,7 +308,8 @@ fn event(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Event>
     }))
 }
 
-/// Reads a link. OpenTelemetry allows a link to have empty or zero ids, since its attributes may still be of use.
+/// Reads a link, or returns `None` if one of its ids has an invalid length. OpenTelemetry allows a link to have empty
+/// or zero ids, since its attributes may still be of use.
 fn link(message: Message<'_>, reader: &mut ValueReader) -> Result<Option<Link>, DecodeError> {
     let fields = Fields::<7>::of(message)?;
     let trace_id = optional_id(fields.bytes(link::TRACE_ID), TraceId::from_bytes);

@@ -5,7 +5,8 @@ use quorate_span::Span;
 /// The limits of a tenant's spans.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SpanLimits {
-    /// The limit on a name, message or value, set by `max_span_attribute_bytes`. A longer one is truncated and marked.
+    /// The maximum size of a name, message or value, set by `max_span_attribute_bytes`. A longer text is truncated,
+    /// with `TRUNCATION_MARK` in place of the part that was cut.
     pub attribute_bytes: usize,
     /// The maximum number of attributes in one list, and of events and of links in a span, set by
     /// `max_span_attributes`. Further ones are dropped and counted.
@@ -34,6 +35,6 @@ pub struct DecodedSpans {
     pub first_rejection: Option<String>,
     /// How many of `spans` were truncated to fit the limits.
     pub truncated: u64,
-    /// About how much memory `spans` take.
+    /// The approximate memory that `spans` take.
     pub memory_bytes: usize,
 }

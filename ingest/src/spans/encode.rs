@@ -12,10 +12,10 @@ use crate::push::otlp::fields::{
 };
 use crate::wire::{fixed32_key, fixed64_key, len_key, put_varint, varint_key};
 
-/// The spans of one resource, by scope. No list is empty.
+/// The spans of one resource, with one list for each scope. No list is empty.
 pub(super) type ResourceSpans<'a> = Vec<Vec<&'a Span>>;
 
-/// Groups spans by resource and scope, in the order in which those first appear.
+/// Groups spans by resource and scope. Resources and scopes are in the order of their first appearance.
 pub(super) fn grouped(spans: &[Span]) -> Vec<ResourceSpans<'_>> {
     let mut groups: Vec<ResourceSpans<'_>> = Vec::new();
     let mut by_address = HashMap::new();
@@ -76,7 +76,8 @@ impl Writer {
         self.key(len_key(field));
         let start = self.0.len();
         let outcome = content(self);
-        // The length is only known once the content is written.
+        // The length is known only after the content is written. So append the length prefix, and rotate it to the
+        // front of the content.
         let length = self.0.len() - start;
         put_varint(&mut self.0, length as u64);
         self.0[start..].rotate_left(length);
@@ -176,7 +177,8 @@ impl Writer {
             self.message(span::LINKS, |out| out.link(link));
         }
         self.number(span::DROPPED_LINKS, span.dropped_links);
-        // Even an empty status is written, as the Collector does, because readers in Go may not expect nil.
+        // Write the status even if it is empty, as the OpenTelemetry Collector does, because a reader in Go may not
+        // expect it to be nil.
         self.message(span::STATUS, |out| out.status(span.status, &span.status_message));
         self.flags(span::FLAGS, span.flags);
     }
@@ -200,7 +202,7 @@ impl Writer {
         self.flags(link::FLAGS, link.flags);
     }
 
-    /// Writes attributes into `field`, and the count of dropped ones into the next field, where OTLP always has it.
+    /// Writes attributes into `field`, and the number of dropped attributes into `field + 1`, where OTLP always has it.
     fn attributes(&mut self, field: u32, attributes: &[Attribute], dropped: u32) {
         for attribute in attributes {
             self.attribute(field, &attribute.key, &attribute.value);

@@ -8,7 +8,8 @@ use serde_json::Value as Json;
 
 use super::encode::{ResourceSpans, grouped};
 
-/// A `TracesData`, `{"resourceSpans":[…]}`, grouped as by [`encode_protobuf`](super::encode_protobuf).
+/// Encodes spans as a `TracesData`, `{"resourceSpans":[…]}`. The spans are grouped as in
+/// [`encode_protobuf`](super::encode_protobuf).
 pub fn encode_json(spans: &[Span]) -> Json {
     single(
         "resourceSpans",
@@ -16,7 +17,7 @@ pub fn encode_json(spans: &[Span]) -> Json {
     )
 }
 
-/// An object without the fields that have default values.
+/// Builds an object, leaving out the fields that have default values.
 fn object<const N: usize>(fields: [(&str, Json); N]) -> Json {
     let is_default = |value: &Json| match value {
         Json::Null => true,

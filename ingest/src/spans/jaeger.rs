@@ -1,4 +1,5 @@
-//! Reads the JSON that Jaeger's UI downloads. The translation follows that of the OpenTelemetry Collector for Jaeger's spans.
+//! Reads the JSON that can be downloaded from Jaeger's UI. Spans are translated to OTLP as the OpenTelemetry Collector
+//! translates Jaeger's spans.
 
 use std::collections::HashMap;
 
@@ -18,8 +19,8 @@ use crate::push::json::{Json, of_request};
 use crate::push::otlp::fields::{RESOURCE_ATTRIBUTES, SCOPE_NAME, SCOPE_VERSION};
 use crate::push::sink::PushError;
 
-/// Reads a response of Jaeger's first API, `{"data":[…]}`, or one trace of it. An invalid span is rejected without
-/// affecting the others.
+/// Reads a response of version 1 of Jaeger's API, `{"data":[…]}`, or a single trace from such a response. An invalid
+/// span is rejected without affecting the others.
 ///
 /// # Errors
 /// If the bytes are not such JSON, or if its spans take more than `max_memory_bytes`.
@@ -102,8 +103,8 @@ fn translate(
     logs.items(|log| out.span.message(span::EVENTS, |out| write_event(log, out)))
 }
 
-/// Writes the parent and the links of a span. As in Jaeger, the parent is the first `CHILD_OF` within the trace, or
-/// else the first `FOLLOWS_FROM`, which also becomes a link.
+/// Writes the parent and the links of a span. As in Jaeger, the parent is the first `CHILD_OF` reference within the
+/// trace. If there is none, it is the first `FOLLOWS_FROM` reference within the trace, which also becomes a link.
 fn write_references(references: Json<'_>, own_trace: TraceId, out: &mut Writer) -> Result<(), PushError> {
     let mut parent = None;
     let mut predecessor = None;
@@ -170,7 +171,8 @@ fn write_event(log: Json<'_>, out: &mut Writer) -> Result<(), PushError> {
 fn each_tag(tags: Json<'_>, mut each: impl FnMut(&str, &Value)) -> Result<(), PushError> {
     tags.items(|tag| {
         let [key, kind, value] = tag.get(["key", "type", "value"])?;
-        // Jaeger writes integers that JavaScript would round, and floats that JSON lacks, as strings.
+        // A number may be in a string. Jaeger writes strings for integers that JavaScript would round, and for floats
+        // that JSON can't represent.
         let typed = match &*text_of(kind)? {
             "int64" => value.integer().map(Value::Int),
             "float64" => value.number().map(Value::Float),

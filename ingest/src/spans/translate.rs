@@ -98,7 +98,8 @@ pub(super) fn span_id(id: Json<'_>) -> Result<SpanId, PushError> {
     Ok(id.text().and_then(|id| id.parse().ok()).ok_or(wrong)?)
 }
 
-/// The value of the tag `otel.status_code`. Exporters write `OK`, `Ok` or `STATUS_CODE_OK`.
+/// Parses the value of the tag `otel.status_code`. Exporters spell it in several ways, such as `OK`, `Ok` and
+/// `STATUS_CODE_OK`.
 pub(super) fn status_of(code: &str) -> Status {
     let name = code.trim_start_matches("STATUS_CODE_").to_ascii_lowercase();
     Status::from_name(&name).unwrap_or_default()

@@ -114,8 +114,8 @@ impl ValueReader {
         Ok((kept.list, kept.dropped))
     }
 
-    /// Like `attributes`, for a `Resource`. The service name is kept even if it exceeds the limits, because searches
-    /// find spans by it.
+    /// Like `attributes`, for a `Resource`. The service name is kept even if it comes after the maximum number of
+    /// attributes, because searches find spans by it.
     pub(super) fn resource(&mut self, resource: Message<'_>) -> Result<(Vec<Attribute>, usize), DecodeError> {
         let mut rest = resource;
         let mut sent = 0;

@@ -1,5 +1,5 @@
-//! Reads Zipkin's JSON, version 2. The translation follows the Zipkin receiver of the OpenTelemetry Collector;
-//! `docs/reference/protocols.md` lists it with the differences.
+//! Reads Zipkin's JSON, version 2. The translation to OTLP follows the Zipkin receiver of the OpenTelemetry Collector.
+//! `docs/reference/protocols.md` describes the translation, and where it differs from the Collector's.
 
 use std::collections::HashMap;
 
@@ -167,8 +167,8 @@ fn kind_of(sent: &str, tags: Json<'_>, span: &mut Writer) -> Result<Kind, PushEr
         span.attribute(span::ATTRIBUTES, "zipkin.kind", &Value::from(sent));
         return Ok(Kind::Unspecified);
     }
-    // OpenTelemetry's exporters leave out the kind of an internal span. They can be recognized by the tag with their
-    // scope's name.
+    // OpenTelemetry's exporters leave out the kind of an internal span. So a span without a kind is internal if it has
+    // the tag `otel.scope.name`, which these exporters add.
     let [scope] = tags.get(["otel.scope.name"])?;
     Ok(if scope.is_null() {
         Kind::Unspecified
@@ -259,7 +259,8 @@ fn is_of_resource(key: &str) -> bool {
     groups.any(|(_, names)| names.split(' ').any(|name| name == rest))
 }
 
-/// The attributes of an event or link and the number of dropped ones. The Collector's exporter writes them as `{…}|0`.
+/// The attributes of an event or link, and the number of dropped attributes. The Zipkin exporter of the OpenTelemetry
+/// Collector writes them as `{…}|0`.
 #[derive(Clone, Copy)]
 struct Packed<'a>(Json<'a>, u32);
 
@@ -309,13 +310,14 @@ fn write_event(annotation: Json<'_>, out: &mut Writer) -> Result<(), PushError> 
     attributes.write(event::ATTRIBUTES, out)
 }
 
-/// Reads `NAME|{…}|DROPPED`.
+/// Parses an annotation of the form `NAME|{…}|DROPPED`, which is how the Collector's exporter writes an event.
 fn event_of_collector(annotation: &str) -> Option<(String, Packed<'_>)> {
     let (name, rest) = annotation.split_once('|')?;
     Some((name.to_owned(), Packed::of(rest)?))
 }
 
-/// Reads `"NAME": {…}`, as OpenTelemetry's specification has it. Python's exporter puts that in braces.
+/// Parses an annotation of the form `"NAME": {…}`, which OpenTelemetry's specification prescribes for an event.
+/// Python's exporter puts the whole annotation in braces.
 fn event_of_sdk(annotation: &str) -> Option<(String, Packed<'_>)> {
     let in_braces = annotation
         .strip_prefix('{')

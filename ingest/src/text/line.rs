@@ -49,7 +49,7 @@ impl<'a> Line<'a> {
         Ok(labels)
     }
 
-    /// The text that [`Line::series`] would read, found without looking into the labels.
+    /// Consumes and returns the text that [`Line::series`] would read, without parsing the labels.
     pub(super) fn unchecked_series(&mut self) -> Result<&'a str, TextError> {
         let start = self.pos;
         let name = self.name(is_metric_name_byte);
@@ -91,7 +91,8 @@ impl<'a> Line<'a> {
         }
         let end = start + expected.len();
         self.pos = end;
-        // A name without labels may be only a prefix of this line's series, as `up` is of `up_total` and `up{a="b"}`.
+        // If `expected` is a name without labels, check that it isn't just a prefix of this line's series, as `up` is
+        // of `up_total` and `up{a="b"}`.
         if !expected.ends_with('}') {
             self.skip_blanks();
             if self.pos == end || self.peek() == Some(b'{') {

@@ -16,10 +16,10 @@ use std::borrow::Cow;
 use self::line::{Line, unescape};
 pub use self::openmetrics::{OpenMetricsLine, TextExemplar, parse_openmetrics_line};
 
-/// The most labels that one line may have, including the metric name.
+/// The maximum number of labels that one line may have, including the metric name.
 pub const MAX_TEXT_LABELS: usize = 1_024;
 
-/// Names of the types of metrics, by the number that [`crate::MetadataRef::kind`] gives them.
+/// The names of the metric types, indexed by the numbers of [`crate::MetadataRef::kind`].
 pub const METRIC_TYPES: [&str; 8] = [
     "unknown",
     "counter",
@@ -97,8 +97,8 @@ pub struct TextError {
     pub what: &'static str,
 }
 
-/// Refuses lines that end with CR alone, as on old Macs. They would be read as one line, and everything after a comment
-/// or a tag would be lost.
+/// Refuses a text whose lines all end with CR alone, as on old Macs. Such a text would be read as one line, and
+/// everything after the first comment or tag would be lost.
 pub(crate) fn check_line_ends(text: &[u8]) -> Result<(), &'static str> {
     match text.strip_suffix(b"\r") {
         Some(rest) if rest.contains(&b'\r') && !rest.contains(&b'\n') => {
@@ -192,7 +192,8 @@ fn sample(mut line: Line<'_>, number: usize, default_ts_ms: i64) -> Result<TextS
     })
 }
 
-/// Reads a line that begins with `#`. Returns `None` for a comment, including one that only resembles a description.
+/// Reads a line that begins with `#`. Returns `None` if the line is a comment. A malformed `HELP`, `TYPE` or `UNIT`
+/// line counts as a comment too.
 fn description<'a>(line: &mut Line<'a>) -> Option<TextDescription<'a>> {
     line.take(b'#').then_some(())?;
     line.skip_blanks();

@@ -4,8 +4,8 @@ use quorate_ingest::lines::syslog::{self, Frame, Zone};
 
 use super::*;
 
-/// Returns the `stated_time` of each line. Asserts that the lines that have this field, and no others, are stored at
-/// their arrival time and counted as retimed.
+/// Returns the `stated_time` of each line. Asserts that exactly the lines with this field are stored at their arrival
+/// time, and are counted as retimed.
 fn stated(decoded: &DecodedLines) -> Vec<Option<&str>> {
     let stated = Vec::from_iter(
         decoded

@@ -49,7 +49,7 @@ broken v=
     (Format::GraphitePickle, include_bytes!("samples/graphite-0.pickle"), PICKLED),
     (Format::GraphitePickle, include_bytes!("samples/graphite-2.pickle"), PICKLED),
     (Format::GraphitePickle, include_bytes!("samples/graphite-5.pickle"), PICKLED),
-    // As Python 2 and Java's reporters write it.
+    // A pickle in the form that Python 2 and the metrics reporters of Java write.
     (Format::GraphitePickle, b"(l(S'\\xc3\\xa4.b'\n(L5L\nS'1.50'\ntta.", &["ä.b{} 1.5@5000"]),
     (
         Format::OpenTsdb,

@@ -150,7 +150,7 @@ fn options_do_what_they_do_in_prometheus() {
 
 #[test]
 fn names_get_units_and_endings() {
-    // With suffixes and escaping, with suffixes alone, with escaping alone.
+    // `expected` has three names: with suffixes and escaping, with suffixes only, and with escaping only.
     for (name, unit, kind, expected) in [
         (
             "http.duration",

@@ -169,8 +169,8 @@ impl Gathered {
             },
         });
         let mut taken: Vec<_> = taken.collect();
-        // Sort by time. A delta is added to the stored sum at its own timestamp only if the deltas arrive in time
-        // order.
+        // Sort by time, because a shard adds a delta to the stored sum at the delta's own timestamp only if the deltas
+        // arrive in time order.
         taken.sort_unstable_by_key(|series| series.time_ms.unwrap_or(i64::MAX));
         self.series
             .retain(|_, series| series.time_ms.is_none() && series.heard_ms >= forget_before_ms);

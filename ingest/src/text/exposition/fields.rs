@@ -1,4 +1,4 @@
-//! The field numbers of `io.prometheus.client`, as far as its messages are read.
+//! The field numbers of the messages in `io.prometheus.client`. Only the fields that are read are listed.
 
 /// The labels of a `Metric` and of an `Exemplar`.
 pub(super) const LABELS: u32 = 1;

@@ -1,7 +1,7 @@
 //! Reads the body that a scraped target responds with, in any of Prometheus's three formats.
 //!
-//! A target exposes mostly the same series each time. So a sample identifies its series by a text that a scraper can
-//! look up, and its labels are parsed only on demand.
+//! A target exposes mostly the same series each time. So a sample identifies its series by the unparsed text of its
+//! name and labels, which a scraper can look up in a cache. The labels are parsed only on demand.
 
 mod fields;
 mod protobuf;
@@ -61,18 +61,18 @@ pub struct ExpositionSample<'a> {
     pub series: &'a str,
     /// The value.
     pub value: ExpositionValue<'a>,
-    /// Milliseconds since the Unix epoch, if the target says when it measured.
+    /// The timestamp that the target gave the sample, if any, in milliseconds since the Unix epoch.
     pub timestamp_ms: Option<i64>,
     /// The exemplars of the sample.
     pub exemplars: &'a [TextExemplar<'a>],
     line: usize,
-    /// `le` in histograms, `quantile` in summaries.
+    /// The name of the label that holds a bound: `le` in histograms, and `quantile` in summaries.
     bound_label: Option<&'static str>,
 }
 
 impl<'a> ExpositionSample<'a> {
-    /// Parses the labels, with the metric name first. Bounds are spelled the same way for all formats, as Prometheus 3
-    /// does: `le="1.0"`.
+    /// Parses the labels, with the metric name first. The values of `le` and `quantile` are normalized as in Prometheus
+    /// 3, so that they are spelled the same way for all formats: `le="1.0"`.
     ///
     /// # Errors
     /// If [`ExpositionSample::series`] is not a valid series.
@@ -98,8 +98,8 @@ pub trait ExpositionReader {
     fn sample(&mut self, sample: &ExpositionSample<'_>) -> Result<(), ExpositionError>;
     /// Receives a piece of a metric's metadata.
     fn description(&mut self, description: TextDescription<'_>);
-    /// Whether the `# HELP`, `# TYPE` and `# UNIT` lines of the text formats are read. Without them,
-    /// [`ExpositionSample::labels`] leaves bounds as written.
+    /// Whether the `# HELP`, `# TYPE` and `# UNIT` lines of the text formats are read. If they aren't, the types of
+    /// metrics are unknown, so [`ExpositionSample::labels`] leaves the values of `le` and `quantile` as written.
     fn needs_descriptions(&self) -> bool {
         true
     }

@@ -21,7 +21,7 @@ const TYPES: [(&str, u32); 6] = [
     ("histogram", metric::HISTOGRAM),
     ("gaugehistogram", metric::HISTOGRAM),
 ];
-/// The limit on the exemplars of a native histogram. Client libraries keep ten.
+/// The maximum number of exemplars that are read for a native histogram. Client libraries keep ten.
 const MAX_EXEMPLARS: usize = 128;
 /// See [`HistogramRef::reset_hint`].
 const GAUGE_HINT: i32 = 3;
@@ -93,7 +93,7 @@ struct Metric<'a> {
     reader: &'a mut dyn ExpositionReader,
 }
 
-/// The label `le` or `quantile`.
+/// The name and value of the label `le` or `quantile`, if the series has such a label.
 type Bound = Option<(&'static str, f64)>;
 
 impl Metric<'_> {
@@ -225,8 +225,8 @@ impl Metric<'_> {
     }
 }
 
-/// Replaces any NaN with the normal one, so that a target can't send a stale marker. Only the scraper may say that a
-/// series has ended.
+/// Replaces any NaN with the NaN of `NORMAL_NAN_BITS`, so that a target can't send a stale marker. Only the scraper may
+/// say that a series has ended.
 fn no_marker(value: f64) -> f64 {
     if value.is_nan() {
         f64::from_bits(NORMAL_NAN_BITS)
@@ -283,8 +283,9 @@ fn exemplar(message: Checked<'_>) -> Result<TextExemplar<'_>, DecodeError> {
     })
 }
 
-/// Returns the histogram's exemplars, or those of its classic buckets if it has none. They all belong to one series,
-/// where only their times distinguish them. So exemplars without a time are dropped, and the rest are sorted by time.
+/// Returns the histogram's exemplars, or those of its classic buckets if it has none. The exemplars all belong to one
+/// series, in which only their times distinguish them. So exemplars without a time are dropped, and the rest are sorted
+/// by time.
 fn native_exemplars(histogram: Checked<'_>) -> Result<Vec<TextExemplar<'_>>, DecodeError> {
     let mut messages: Vec<_> = histogram
         .messages(histogram::EXEMPLARS)

@@ -1,4 +1,5 @@
-//! The journal of all attempts to run steps under one key. It is kept in a file that survives a crash of the machine.
+//! The journal of all attempts to run steps for one key, which identifies the code under test. The journal is kept in a
+//! file that survives a crash of the machine.
 
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
@@ -77,8 +78,8 @@ impl Journal {
             .collect()
     }
 
-    /// Returns the log path for a step's next attempt. Each attempt has its own log, so that a pass doesn't overwrite a
-    /// failure.
+    /// Returns the log path for a step's next attempt. Each attempt has its own log, so that a passing attempt doesn't
+    /// overwrite the log of a failed attempt.
     pub(crate) fn next_log(&self, step: &Step) -> PathBuf {
         let name = step.name.replace('/', "-");
         let log = |number: u32| self.directory.join(format!("{name}.{number}.log"));

@@ -17,7 +17,7 @@ pub(crate) struct Inputs {
     pub(crate) checkout: PathBuf,
     /// The file that `QUORATE_BIN` names.
     pub(crate) binary: Option<PathBuf>,
-    /// The other `QUORATE_` variables. They can make a test shorter, or fix its seed.
+    /// The other environment variables that begin with `QUORATE_`. They can make a test shorter, or fix its seed.
     pub(crate) settings: BTreeMap<OsString, OsString>,
 }
 

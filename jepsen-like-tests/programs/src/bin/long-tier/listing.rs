@@ -1,4 +1,4 @@
-//! Asks the workspace's test programs for their tests. That works with and without nextest.
+//! Lists the tests of the workspace by running each test program with `--list`. That works with and without nextest.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! Runs the builds and the steps that are due, and records each attempt.
+//! Runs the builds and the steps that are due, and records each attempt. A step is due if this machine can run it and
+//! it hasn't passed yet.
 
 use std::cmp::Reverse;
 use std::num::NonZeroUsize;
@@ -23,7 +24,7 @@ pub(crate) const LANES: NonZeroUsize = NonZeroUsize::new(3).expect("three is not
 pub(crate) struct Runner<'a> {
     journal: Journal,
     stop: &'a AtomicBool,
-    /// Returns whether the code under test still matches the journal's key.
+    /// A function that returns whether the code under test still matches the journal's key.
     is_unchanged: &'a dyn Fn() -> Result<bool>,
     builds: Vec<Built>,
     lanes: NonZeroUsize,
@@ -55,12 +56,12 @@ impl<'a> Runner<'a> {
         Runner { lanes, ..self }
     }
 
-    /// Whether `step` is going to run, and needs `build` for that.
+    /// Whether `step` is due and needs `build`.
     pub(crate) fn needs(&self, step: &Step, build: Build) -> bool {
         self.is_due(step) && step.needs.contains(&build)
     }
 
-    /// Runs `step`, which makes `build`.
+    /// Runs `step`, which produces `build`, unless the runner has been stopped.
     pub(crate) fn build(&mut self, build: Build, step: &Step) -> Result<()> {
         if !self.is_stopped() {
             let log = self.announce("build", step);
@@ -77,11 +78,11 @@ impl<'a> Runner<'a> {
             .any(|built| built.build == build && built.row.status == Status::Passed)
     }
 
-    /// Runs each step that hasn't passed yet, once. A failure doesn't keep the later steps from running.
+    /// Runs each step that is due, once. A failure doesn't keep the later steps from running.
     ///
-    /// The steps are queued in the order of their kinds. Within a kind the long steps come first, so that no long step
-    /// begins last. A lane is a thread that runs one step. Whenever a lane is free, it takes the first queued step that
-    /// may run concurrently with the running steps.
+    /// The steps are queued in the order of their kinds. Within a kind, the steps with the longest time limits come
+    /// first, so that no long step begins last. At most `lanes` steps run at once, each on its own thread. Whenever
+    /// fewer are running, the runner starts the first queued step that may run concurrently with the running steps.
     pub(crate) fn run(&mut self, steps: &[Step]) -> Result<()> {
         let mut waiting = self.runnable(steps);
         waiting.sort_by_key(|step| (step.kind, Reverse(step.limit)));
@@ -166,8 +167,8 @@ impl<'a> Runner<'a> {
     /// Records an attempt, and returns a table row that shows only this attempt.
     fn record(&mut self, step: &Step, mut attempt: Attempt) -> Result<Row> {
         let is_unchanged = (self.is_unchanged)();
-        // If the checkout has changed, the step may have compiled the change, so its pass doesn't count. A failure is
-        // still recorded, because the change may be a regression file that the failing step wrote.
+        // If the checkout has changed, the step may have tested the changed code, so a pass is recorded as `Stopped`. A
+        // failure is still recorded, because the change may be a regression file that the failing step wrote.
         if attempt.outcome == Outcome::Passed && !matches!(is_unchanged, Ok(true)) {
             attempt.outcome = Outcome::Stopped;
         }

@@ -1,7 +1,8 @@
 //! Runs a step in its own Unix session, so that all its processes can be found by their session id.
 //!
-//! A process group isn't enough, because nextest puts each test in a separate group. A testbed's reaper process leaves
-//! the session, so that it survives and can clean up.
+//! A process group isn't enough, because nextest puts each test in a separate group. The reaper process of a testbed (a
+//! cluster of real processes for fault tests) leaves the session, so that it survives the end of the step and can clean
+//! up.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -18,7 +19,8 @@ use rustix::process::Signal;
 use crate::journal::Outcome;
 use crate::step::Step;
 
-/// How long processes get to end after each signal. nextest gives its tests 10 s.
+/// How long processes get to end after SIGTERM, and again after SIGKILL. It is longer than the 10 s that nextest gives
+/// its tests.
 const GRACE: Duration = Duration::from_secs(20);
 
 /// Runs a step until it ends, exceeds its limit or `stop` is set. None of its processes is left afterwards.
@@ -43,7 +45,8 @@ pub(crate) fn execute(step: &Step, log: &Path, stop: &AtomicBool) -> Result<Outc
 
 fn await_outcome(leader: &mut Process, limit: Duration, stop: &AtomicBool) -> Result<Outcome> {
     let deadline = Instant::now() + limit;
-    // The closure itself ends the wait at the deadline, because exceeding the limit is an outcome and not an error.
+    // The closure itself ends the wait at the deadline, before `wait::until` times out. The reason is that exceeding
+    // the limit is an outcome of the step, and not an error of the runner.
     wait::until("the end of the step", limit + GRACE, || {
         let outcome = match leader.try_wait()? {
             Some(status) if status.success() => Outcome::Passed,

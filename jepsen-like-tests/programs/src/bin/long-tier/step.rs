@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 /// Something that is compiled before the first step runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Build {
-    /// The program that the upgrade starts from.
+    /// The earlier release from which the upgrade test starts.
     Release,
     /// The tests of the workspace, and `quorate`.
     Tests,
@@ -21,22 +21,23 @@ pub(crate) enum Build {
 
 /// How a step uses the machine. This decides which other steps may run at the same time.
 ///
-/// Steps begin in the order of these variants. The first two kinds can't run concurrently with steps of the same kind.
-/// If they came last, they would run one at a time while the other lanes were idle.
+/// Steps begin in the order of these variants. `Installing` and `Computing` come first, because only one step of each
+/// of these kinds can run at a time. If such steps came last, they would run one after another while the other threads
+/// were idle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     /// The step installs packages, which two steps can't do at once. It may create mount namespaces too.
     Installing,
     /// The step keeps all cores busy, so nothing is gained by running two such steps at once.
     Computing,
-    /// The step creates mount namespaces. A namespace would hold copies of a running testbed's mounts, and that would
-    /// prevent power cuts of the testbed's disks.
+    /// The step creates mount namespaces, so it can't run beside a `Testbed` step. A namespace would hold copies of the
+    /// testbed's mounts, which would prevent the simulated power cuts of the testbed's disks.
     Namespaces,
     /// The step needs about one core, and nothing else.
     Plain,
     /// The step mounts and unmounts the disks of testbeds.
     Testbed,
-    /// The step runs alone, because it has time bounds of a few seconds or less, needs all cores, or holds Cargo's
+    /// The step runs alone, because it asserts time bounds of a few seconds or less, needs all cores, or holds Cargo's
     /// lock.
     Exclusive,
 }
@@ -56,8 +57,8 @@ impl Kind {
     }
 }
 
-/// A command that passes or fails as a whole. If the tier is interrupted, only the steps that were running lose their
-/// progress.
+/// A command that passes or fails as a whole. If a run of the long tier is interrupted, only the steps that were
+/// running lose their progress.
 #[derive(Debug, Clone)]
 pub(crate) struct Step {
     /// The step's name, whose parts are separated by slashes, as in `mix/power`.
@@ -98,7 +99,8 @@ pub(crate) fn command<'a>(words: impl IntoIterator<Item = &'a str>) -> Vec<Strin
     words.into_iter().map(str::to_owned).collect()
 }
 
-/// The names that the user gave. Without any, all steps are selected.
+/// The step names that the user gave. A name also selects all steps below it, as `mix` selects `mix/power`. Without any
+/// names, all steps are selected.
 #[derive(Debug, Default)]
 pub(crate) struct Selection(pub(crate) Vec<String>);
 
