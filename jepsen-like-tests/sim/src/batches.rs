@@ -1,6 +1,6 @@
-//! Generates what clients write. Samples are in order, late, or at timestamps that already have a sample, and belong to
-//! old and new series. There are floats, native histograms, exemplars, metadata and deltas. Now and then a batch is
-//! repeated.
+//! Generates what clients write. A sample is in order, late, or at a timestamp that already has a sample, and belongs
+//! to an existing or a new series. Batches contain floats, native histograms, exemplars, metadata and deltas. Now and
+//! then a batch is repeated.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -26,7 +26,7 @@ enum Times {
     InOrder,
     /// A little in the past.
     Late,
-    /// Far in the past, in the future, or at whole seconds, which other clients use too.
+    /// Far in the past, in the future, or at a whole second, where they may collide with the samples of other clients.
     Anywhere,
     /// At timestamps that already have a sample.
     Taken,
@@ -40,7 +40,7 @@ pub struct Batches {
     /// The random numbers that decide whether a part is a backfill.
     backfills: Random,
     client: u64,
-    /// The number of series that exist at first.
+    /// The number of series in the fixed set that all clients write to. New series are added beyond this set.
     series: u32,
     /// Milliseconds on the nodes' clocks per millisecond of virtual time.
     pace: i64,
@@ -199,7 +199,7 @@ impl Batches {
         part.samples.push((named, t, value));
         if self.random.permille(60) {
             self.exemplars += 1;
-            // The exemplar numbers of different clients interleave.
+            // Put the client's number in the low four bits, so that clients use different exemplar numbers.
             let number = self.exemplars * 16 + self.client as u32 % 16;
             part.exemplars.push((named, t, number));
         }

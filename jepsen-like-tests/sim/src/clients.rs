@@ -28,9 +28,9 @@ const NODE_LIMIT: Duration = Duration::from_millis(1_000);
 const CALL_LIMIT: Duration = Duration::from_millis(1_300);
 /// How long a client keeps retrying a request.
 const TRY_LIMIT: Duration = Duration::from_secs(6);
-/// How long a healed node may take until it answers a linearizable read.
+/// How long a node may take to answer a linearizable read after all faults have healed.
 const SERVE_LIMIT: Duration = Duration::from_secs(10);
-/// After how many milliseconds of virtual time records may expire.
+/// The age at which records may expire, in milliseconds of virtual time.
 const RECORD_RETENTION_MS: i64 = 4_000;
 
 /// A running client.
@@ -118,7 +118,8 @@ impl Worker {
 
     /// Writes once and reads at every node, after all faults have healed. Returns whether all of that succeeded.
     pub async fn is_served(mut self) -> bool {
-        // Keep retrying, because after a partition a leader may wait a second before it contacts a follower again.
+        // Don't abandon the write early, because after a partition a leader may wait a second before it contacts a
+        // follower again.
         self.gives_up = false;
         let order = self.order();
         let mut served = self.write(order).await;
@@ -127,8 +128,8 @@ impl Worker {
                 linearizable: true,
                 ..self.query()
             };
-            // Keep retrying. A node that has just caught up from a snapshot gets the following entries only after a
-            // pause of the leader.
+            // Keep retrying. After a node has installed a snapshot, the leader pauses before it sends the entries that
+            // follow the snapshot.
             let until = R::now() + SERVE_LIMIT;
             let mut answered = false;
             while !answered && R::now() < until {
@@ -190,7 +191,8 @@ impl Worker {
         self.write_until(order, R::now() + TRY_LIMIT).await
     }
 
-    /// Retries a command until it is acknowledged or the time `until` is reached. Returns whether it was acknowledged.
+    /// Retries a command until it is acknowledged or the time `until` is reached. If `gives_up` is set, the client may
+    /// also abandon the command after an unknown outcome. Returns whether the command was acknowledged.
     async fn write_until(&mut self, order: Order, until: Duration) -> bool {
         self.requests += 1;
         let name = format!("client {} write {}", self.client.number, self.requests);
@@ -253,7 +255,7 @@ impl Worker {
         false
     }
 
-    /// Sends the same command from a second task, which ignores the response.
+    /// Sends a duplicate of a command to a random node, from a separate task that ignores the response.
     fn send_aside(&mut self, order: Order) {
         let world = self.world.clone();
         let node = self.random.between(1, self.world.plan.last_node());
@@ -293,7 +295,7 @@ impl Worker {
         self.query_node(node, query).await;
     }
 
-    /// Reads at a node and compares the result with the model. Returns whether there was a response.
+    /// Reads at a node and compares the result with the model. Returns whether the node responded with a result.
     async fn query_node(&mut self, node: Address, query: Query) -> bool {
         self.requests += 1;
         let what = format!(

@@ -23,7 +23,7 @@ pub enum Named {
     Id(u64),
 }
 
-/// A part as it was built.
+/// A part of a write, before it is encoded.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Part {
     /// Number of the tenant.
@@ -75,11 +75,11 @@ pub enum Order {
     Retentions(BTreeMap<usize, u64>),
     /// Deletes samples.
     Delete(Erasure),
-    /// A command of a group of records.
+    /// A command for a record group.
     Records(RecordOrder),
 }
 
-/// An entry as it was built.
+/// A log entry, before it is encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Content {
     /// The leader's clock.
@@ -172,7 +172,7 @@ pub fn family_name(family: u32) -> String {
     format!("metric_{family}")
 }
 
-/// The metadata of a revision.
+/// Returns the metric metadata that the given revision number stands for.
 pub fn metadata(revision: u32) -> Metadata {
     Metadata {
         kind: MetricType::ALL[revision as usize % MetricType::ALL.len()],

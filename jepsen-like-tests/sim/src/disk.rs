@@ -62,11 +62,11 @@ pub struct Disk {
 }
 
 struct DiskState {
-    /// Number of the directory in use.
+    /// The number of the directory that holds the disk's current files. Each crash or wipe increments it.
     image: u64,
     behaviour: DiskBehaviour,
     random: Random,
-    /// The write-ahead log in use and how much of it is synced.
+    /// The path of the current write-ahead log, and the number of its bytes that are synced.
     synced: Option<(PathBuf, u64)>,
     /// Whether RocksDB may have begun a new write-ahead log since the last sync.
     wal_may_be_new: bool,
@@ -77,7 +77,7 @@ struct DiskState {
     failed_syncs: u64,
 }
 
-/// What a started process has open.
+/// The database and the store that a running process has open.
 pub struct Mounted {
     /// The database.
     pub db: Arc<Db>,
@@ -111,7 +111,7 @@ impl Disk {
         change(&mut self.state.lock().behaviour);
     }
 
-    /// Syncs done, and syncs that failed.
+    /// Returns the number of syncs that were done, and the number of syncs that failed.
     pub fn syncs(&self) -> (u64, u64) {
         let state = self.state.lock();
         (state.syncs, state.failed_syncs)
@@ -121,7 +121,7 @@ impl Disk {
         self.root.join(number.to_string())
     }
 
-    /// Returns the directory that contains one subdirectory for each replica of records.
+    /// Returns the directory that contains one subdirectory for each replica of a record group.
     pub fn records(&self) -> PathBuf {
         self.image(self.state.lock().image).join(RECORDS)
     }
@@ -177,14 +177,15 @@ impl Disk {
         Ok(())
     }
 
-    /// Notes that SST files were ingested: RocksDB may have flushed a memtable before, and begun another
-    /// write-ahead log.
+    /// Notes that SST files were ingested. RocksDB may flush a memtable before an ingestion and begin a new write-ahead
+    /// log, so the next sync has to look for the newest one.
     pub fn note_ingested(&self) {
         self.state.lock().wal_may_be_new = true;
     }
 
-    /// Crashes the process that has `db` open. From here on the disk has only what survives, and that process can't
-    /// change it. Returns how many unsynced bytes were lost.
+    /// Crashes the process that has `db` open. Afterwards the disk has only the data that survives the crash, and the
+    /// crashed process can't change that data. Returns the number of unsynced bytes that the write-ahead log or the
+    /// journal lost.
     pub fn crash(&self, db: &Db, survival: Survival) -> anyhow::Result<u64> {
         let mut state = self.state.lock();
         let old = self.image(state.image);
@@ -242,8 +243,8 @@ impl Disk {
 }
 
 impl DiskState {
-    /// Drops the end of the newest write-ahead log, from some point after its synced part. Returns how many bytes were
-    /// lost.
+    /// Drops the end of the newest write-ahead log, from a random point after its synced part. Also zeroes the bytes
+    /// that a failed sync has lost. Returns the number of bytes dropped from the end.
     fn lose_unsynced(&mut self, dir: &Path) -> io::Result<u64> {
         let Some((wal, written)) = newest_wal(dir)? else {
             return Ok(0);
@@ -304,7 +305,8 @@ fn newest_wal(dir: &Path) -> io::Result<Option<(PathBuf, u64)>> {
 
 /// Returns the options with which a node opens its database, without those that would only cost time here.
 fn options() -> anyhow::Result<Options> {
-    // Preallocating 70 MB for the write-ahead log would be the slowest part here.
+    // Turn off preallocation. Preallocating 70 MB for the write-ahead log would be the slowest part of opening the
+    // database.
     let mut options = Options::default().get_options_from_string("allow_fallocate=false")?;
     options.create_if_missing(true);
     options.create_missing_column_families(true);
@@ -328,7 +330,7 @@ pub trait Watcher: Send + Sync {
     fn writing(&self, device: &dyn LogDevice, ops: &[DeviceOp]);
 }
 
-/// Production's log device on a [`Disk`].
+/// The production log device, on a [`Disk`] whose syncs can fail.
 pub struct FaultyDevice {
     inner: JournalDevice,
     disk: Arc<Disk>,

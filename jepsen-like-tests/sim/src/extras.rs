@@ -1,5 +1,5 @@
-//! Models the exemplars and metadata that a shard must keep. For each tenant, these are the newest exemplars and the
-//! first metric families, up to their limits.
+//! Models the exemplars and metadata that a shard must keep. For each tenant, a shard keeps the newest exemplars, and
+//! the metadata of the metric families that arrived first, each up to a limit.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,8 @@ pub struct Kept {
 }
 
 impl Kept {
-    /// Adds an exemplar if it comes after the last one of its series, and drops the oldest exemplars beyond `max`.
+    /// Adds an exemplar if it sorts after the last exemplar of its series, by timestamp and then by number. Then drops
+    /// each tenant's oldest exemplars beyond `max`.
     pub fn push(&mut self, tenant: usize, exemplar: Exemplar, max: u64) {
         let ring = self.exemplars.entry(tenant).or_default();
         let last = ring.iter().rev().find(|other| other.id == exemplar.id);
@@ -88,7 +89,7 @@ impl Kept {
         }
     }
 
-    /// Drops exemplars of a tenant.
+    /// Drops the tenant's exemplars for which `meant` returns true.
     pub fn remove(&mut self, tenant: usize, meant: impl Fn(&Exemplar) -> bool) {
         if let Some(ring) = self.exemplars.get_mut(&tenant) {
             ring.retain(|exemplar| !meant(exemplar));
@@ -108,7 +109,7 @@ impl Kept {
         self.families.contains_key(&(tenant, family))
     }
 
-    /// Stores the metadata of a family, if the family is known or there is room.
+    /// Stores the metadata of a family, if the tenant already has that family or has fewer than `max` families.
     pub fn describe(&mut self, tenant: usize, family: u32, revision: u32, max: u64) {
         let known = self.families.keys().filter(|(of, _)| *of == tenant).count() as u64;
         if known < max || self.has_family(tenant, family) {

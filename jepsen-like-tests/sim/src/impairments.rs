@@ -1,5 +1,5 @@
 //! Ways in which a single link can be impaired without being cut. A link can refuse connections, be slow, be narrow
-//! (have little bandwidth), lose packets, or be replaced by a relay.
+//! (have little bandwidth), lose packets, be a black hole (drop all large messages), or be replaced by a relay.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,7 +20,7 @@ const ENTRY_SCALE: u32 = 250;
 /// The maximum time for which entries that are queued on a narrow link delay the messages of other connections.
 const BUFFER_DELAY: Duration = Duration::from_millis(100);
 
-/// The smallest message that a black hole drops.
+/// The size in bytes from which a link that is a black hole drops a message.
 const MTU: usize = 1_400;
 /// A delay that is longer than any network fault lasts.
 const NEVER_IN_TIME: Duration = Duration::from_secs(120);
@@ -36,7 +36,7 @@ pub enum Size {
     First(usize),
 }
 
-/// The state of single links. A link that is in none of these fields works normally.
+/// The impairments of individual links. A link that is in none of these fields works normally.
 #[derive(Debug, Default)]
 pub struct Impairments {
     /// Links whose source can't connect to the destination, and has its open connections reset. Connections in the
@@ -44,16 +44,16 @@ pub struct Impairments {
     pub refused: BTreeSet<Pair>,
     /// Like `refused`, but open connections keep working.
     pub refused_if_new: BTreeSet<Pair>,
-    /// Links whose source makes no new connections, and uses an open one for everything.
+    /// Links whose source makes no new connections, and sends all traffic over a connection that is already open.
     pub shared: BTreeSet<Pair>,
     /// Links on which Raft has failed to connect since the source last checked for that.
     pub failed_dials: BTreeSet<Pair>,
     /// The extra one-way delay of each link.
     pub delays: BTreeMap<Pair, Duration>,
-    /// The maximum random delay that is added to each of the `delays`.
+    /// The maximum random delay that is added to a message on a link in `delays`.
     pub jitter: Duration,
-    /// The share of the messages on delayed links that TCP has to retransmit, in permille. Later messages wait for
-    /// them.
+    /// The share of the messages on delayed links that TCP has to retransmit, in permille. Later messages wait for the
+    /// retransmission.
     pub repeated_permille: u64,
     /// The bandwidth of each narrow link, in bytes per second.
     pub rates: BTreeMap<Pair, u64>,
@@ -65,11 +65,11 @@ pub struct Impairments {
     pub round_trips: BTreeMap<Pair, Duration>,
     /// Until when each narrow link is busy.
     busy_until: BTreeMap<Pair, Duration>,
-    /// When the last message on each lossy link arrives.
+    /// The time at which the latest message arrives, for each link in `delays`. Later messages don't overtake it.
     last_arrival: BTreeMap<Pair, Duration>,
 }
 
-/// The links of a path, in its direction.
+/// Returns the directed links of a path, from its source to its destination.
 pub fn hops(path: &[Address]) -> impl Iterator<Item = Pair> + '_ {
     path.windows(2).map(|pair| (pair[0], pair[1]))
 }
@@ -86,7 +86,7 @@ impl Impairments {
         self.delays.is_empty() && self.rates.is_empty() && self.black_holes.is_empty()
     }
 
-    /// Whether a connection along `path` is refused, or reset if it isn't new.
+    /// Whether a link on `path` refuses a new connection, or resets an open connection if `is_new` is false.
     pub fn refuses(&self, path: &[Address], is_new: bool) -> bool {
         hops(path).any(|hop| self.refused.contains(&hop) || (is_new && self.refused_if_new.contains(&hop)))
     }

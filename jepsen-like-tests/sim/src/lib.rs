@@ -1,11 +1,11 @@
-//! A seeded simulation of the replicated core: production's `raft-log`, its log device, and production's `storage`,
-//! over a network and disks that fail, in virtual time, on one thread.
+//! A seeded simulation of the replicated core. It runs the production code of `raft-log`, its log device and `storage`
+//! on one thread, in virtual time, over a network and disks that fail.
 //!
 //! A seed determines a [`plan`] of faults, clients and conditions. A [`run`](run::run()) carries the plan out in a
-//! [`world`] of nodes. Every task belongs to a process that can end between any two of its polls ([`runtime`]). During
-//! the run, an [`observer`] checks invariants at every step against a simple [`model`] of what a shard must hold. In
-//! the end all faults are healed, the group must serve again, and all data is read twice. A failing run is
-//! [shrunk](shrink). Some plans run a group of [`records`] in place of the shard.
+//! [`world`] of nodes. Every task belongs to a simulated process, which can be killed between any two polls of its
+//! tasks ([`runtime`]). During the run, an [`observer`] checks invariants at every step against a simple [`model`] of
+//! what a shard must hold. In the end all faults are healed, the group must serve again, and all data is read twice. A
+//! failing run is [shrunk](shrink). Some plans run a group of [`records`] in place of the shard.
 //!
 //! `docs/internals/adr/0005-simulated-core.md` describes what the simulation can't detect.
 

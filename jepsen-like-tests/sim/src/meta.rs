@@ -1,4 +1,5 @@
-//! A stand-in for the meta group, with production's state and commands but without a log. It can be without a leader.
+//! A stand-in for the meta group. It uses the production state and commands, but has no Raft log. It can simulate
+//! periods without a leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,8 +40,8 @@ pub struct Meta {
 }
 
 impl Meta {
-    /// Creates the state of a cluster whose group begins with `initial_replicas`. The cluster has one more node, which
-    /// is empty.
+    /// Creates the state of a cluster whose simulated group begins with `initial_replicas`. The cluster has a node for
+    /// each of those replicas, and one more node that has no replica.
     pub fn new(initial_replicas: Vec<ReplicaInfo>, random: Random) -> Meta {
         let node = |id| NodeInfo {
             id,
@@ -83,7 +84,7 @@ impl Meta {
         self.state.cluster.as_mut().expect("it is bootstrapped in `new`")
     }
 
-    /// The group's placement.
+    /// Returns the placement of the simulated group.
     pub fn placement(&mut self) -> GroupInfo {
         self.cluster().groups[&GROUP].clone()
     }
@@ -133,8 +134,8 @@ impl Meta {
         Duration::from_micros(self.random.between(200, max_us))
     }
 
-    /// Decides what becomes of a command that arrives now. Some commands fail even without a kill, as they can in any
-    /// change of the leader.
+    /// Decides what becomes of a command that arrives now. Some commands fail even if the leader wasn't killed, as they
+    /// can during any change of the leader.
     pub fn fate(&mut self) -> Fate {
         if self.has_leader() && !self.random.permille(100) {
             return Fate::Responded;

@@ -46,7 +46,8 @@ impl Expected {
         &self.new_ids
     }
 
-    /// Returns the ids that the shard never had or no longer has.
+    /// Returns the series ids that the part used and the shard reported as unknown, so that the client has to resend
+    /// the labels.
     pub fn unknown_ids(&self) -> &BTreeSet<u64> {
         &self.unknown_ids
     }
@@ -65,7 +66,7 @@ impl From<&PartOutcome> for Expected {
     }
 }
 
-/// Samples of series in time order, as a read gives them; series without samples are left out.
+/// The samples of each series in time order, as a read returns them. Series without samples are left out.
 pub type Samples = BTreeMap<Series, Vec<(i64, Value)>>;
 
 /// The state of a series while it is registered.
@@ -98,8 +99,8 @@ struct History {
 struct Share {
     granted: u64,
     returned: u64,
-    /// Whether the quota only covers the series that already existed, because no more was ever granted. Such a quota
-    /// admits no new series.
+    /// Whether the quota only covers the series that already existed, because the tenant was never granted more than
+    /// that. Such a quota admits no new series.
     is_inherited: bool,
 }
 
@@ -126,7 +127,7 @@ struct Tenant {
     quota: Option<Share>,
     /// Samples before this time are neither read nor accepted.
     cut_ms: i64,
-    /// Each retention cut, with the index from which it applies.
+    /// Each value that `cut_ms` has had, with the log index from which it applies.
     cuts: Vec<(u64, i64)>,
 }
 
@@ -252,8 +253,8 @@ impl Model {
         };
         for (named, t, value) in of_kind(false).chain(of_kind(true)) {
             if let Some(series) = self.series_of(part, *named, *t, &mut expected) {
-                // Don't note a float that follows an older sample in the same activity span, because such a float
-                // doesn't affect when series end.
+                // Don't pass a float to `note_written` if it is appended after the series' newest sample in the same
+                // activity span, because such a float doesn't affect when series end.
                 let follows = self
                     .newest_ms(series)
                     .is_some_and(|ms| ms < *t && span_of(ms) == span_of(*t));
@@ -269,7 +270,8 @@ impl Model {
         expected
     }
 
-    /// Returns the series that a sample is for. If there is none, records the reason in `expected`.
+    /// Returns the series that a sample is for. Returns `None` if the series is unknown, was refused by a limit or must
+    /// be registered again, and records that reason in `expected`.
     fn series_of(&self, part: &Part, named: Named, t: i64, expected: &mut Expected) -> Option<Series> {
         match self.id_of(part, named, expected)? {
             UNREGISTERED if self.is_full() => expected.count(Err(RejectReason::SeriesLimit)),
@@ -414,7 +416,8 @@ impl Model {
                 continue;
             };
             meant.insert(live.id);
-            // A series without samples is removed if the deletion covers all times at which it could have any.
+            // Remove the series itself if the deletion covers all its samples. A series without samples is removed if
+            // the deletion covers the whole time from the retention cut until now.
             if self.limits.active_series && takes_all(live.ends_ms.unwrap_or((cut_ms, now_ms))) {
                 self.retired.insert(live.id, index);
                 history.live = None;
@@ -430,7 +433,7 @@ impl Model {
         self.deletions.push((index, erasure.clone()));
     }
 
-    /// The retention cut of a tenant after an index.
+    /// Returns a tenant's retention cut as it was after the entry at `index` was applied.
     fn cut_at(&self, tenant: usize, index: u64) -> i64 {
         let cuts = &self.tenants[tenant].cuts;
         let after = cuts.partition_point(|(from, _)| *from <= index);
@@ -484,7 +487,8 @@ impl Model {
         })
     }
 
-    /// Returns the name of the rule that is broken by a read that returned this unexpected sample after `index`.
+    /// Returns the name of the violated rule, for a read after `index` that returned this sample although it shouldn't
+    /// have.
     pub fn why_not(&self, index: Option<u64>, series: Series, t: i64, value: Value) -> &'static str {
         let index = index.unwrap_or(0);
         let history = self.series.get(&series).map(|history| &history.samples);

@@ -1,5 +1,6 @@
-//! Moves a replica to the node that has none. Production's reconciler takes the steps, in the process of each node. The
-//! harness begins the move as the planner would, injects the crashes, and erases the replica that is left over.
+//! Moves a replica to the node that has no replica. The production reconciler carries out the steps of the move, and
+//! runs in the process of each node. The harness begins the move as the planner would, injects the crashes, and erases
+//! the replica that is left over.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -24,7 +25,7 @@ const LOOK: Duration = Duration::from_millis(50);
 const JOINT_LOOK: Duration = Duration::from_micros(100);
 const JOINT_LIMIT: Duration = Duration::from_millis(100);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a move may take. All other faults are over long before.
+/// How long a move may take. All other faults end long before this limit.
 const MOVE_LIMIT: Duration = Duration::from_secs(120);
 
 struct Move {
@@ -124,7 +125,8 @@ impl Move {
         counts.finished += u64::from(!is_undone);
     }
 
-    /// Whether the group has committed a membership without the replica of `node`. The node itself asks the voters.
+    /// Whether the group has committed a membership without the replica of `node`. The node itself asks the voters, so
+    /// the result is `false` while the node isn't running.
     async fn has_left(&self, node: Address) -> bool {
         let Some(running) = self.world.running(node) else {
             return false;
@@ -194,7 +196,8 @@ impl Move {
         }
     }
 
-    /// Kills a party of the move, and counts the crash for the step that the move has reached by then.
+    /// Kills a party of the move, such as its source or its target. The crash is counted for the step that the move has
+    /// reached by then.
     async fn crash(self: Arc<Self>, crash: MoveCrash) {
         R::sleep(crash.after).await;
         let world = &self.world;
@@ -241,7 +244,7 @@ impl Move {
         reply
     }
 
-    /// Commits a command later, whatever becomes of its proposer.
+    /// Commits a command after `delay`, even if its proposer has crashed by then.
     fn apply_after(self: &Arc<Self>, delay: Duration, command: MoveCommand) {
         let moving = self.clone();
         self.world.spawn(async move {
@@ -269,7 +272,7 @@ async fn reconcile(moving: Arc<Move>, group: Group<R>) {
     }
 }
 
-/// What the reconciler sees of the world.
+/// The context through which the reconciler in one node's process accesses the simulated world.
 struct Process {
     moving: Arc<Move>,
     group: Group<R>,

@@ -15,7 +15,7 @@ use crate::world::World;
 use crate::world::node::Running;
 
 const LOOK: Duration = Duration::from_millis(50);
-/// How long a node may take to stop or to come up before the next is restarted.
+/// In a rolling restart, how long a node may take to stop or to start before the next node is restarted.
 const RESTART_LIMIT: Duration = Duration::from_secs(5);
 /// The time within which a follower without a leader asks for votes again, unless another fault prevents that.
 const REQUEST_WITHIN: Duration = Duration::from_secs(1);
@@ -268,7 +268,7 @@ async fn rolling_restart(world: &Arc<World>) {
 }
 
 /// Replaces a node's disk with an empty one, and starts the node with a new replica. A plan does this at most once,
-/// because a committed entry may be on only two disks.
+/// because a committed entry may be on only two disks, and a second wipe could lose it.
 async fn wipe(world: &Arc<World>, node: Address) {
     if let Some(life) = world.life_of(node) {
         // Use `Death::Stopped`. After any other kind of death, the node would be restarted automatically with its old
@@ -295,7 +295,8 @@ pub fn wanted(world: &World) -> BTreeSet<ReplicaId> {
         .collect()
 }
 
-/// Returns the next change on the way to a membership in which `wanted` are the only members, and all of them vote.
+/// Returns the next membership change, or `None` if the goal is reached: the replicas in `wanted` are the only members,
+/// and all of them are voters.
 fn next_change(membership: &GroupMembership, wanted: &BTreeSet<ReplicaId>) -> Option<MembershipChange> {
     let missing = &(wanted - &membership.voters) - &membership.learners;
     if membership.is_joint {

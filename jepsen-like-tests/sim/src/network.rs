@@ -1,9 +1,9 @@
 //! The network between simulated nodes: it delays, loses, duplicates and reorders messages, and links can be cut one
 //! way.
 //!
-//! Control messages are independent of each other. A stream of entries or of a snapshot keeps its order, as TCP does,
-//! so a loss delays the message or breaks the stream. Messages of a broken stream that are in flight still arrive, and
-//! an AppendEntries may arrive a second time, much later.
+//! Control messages are delivered independently of each other. A stream of entries or of snapshot frames keeps its
+//! order, as TCP does, so a loss delays the message or breaks the stream. When a stream breaks, the messages in flight
+//! still arrive. An AppendEntries may also arrive a second time, much later.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -33,11 +33,11 @@ pub const GROUP: u32 = 1;
 const WINDOW: usize = 64;
 /// The maximum number of snapshot frames in flight.
 const SNAPSHOT_WINDOW: usize = 2;
-/// How long a connection waits for a link that is cut.
+/// How long a connection waits for a cut link to heal before it breaks.
 const WAIT_LIMIT: Duration = Duration::from_secs(4);
 const LOOK: Duration = Duration::from_millis(40);
 
-/// What links do to messages.
+/// The delay, loss and duplication that all links apply to messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Conditions {
     /// Shortest delay of a message.
@@ -55,13 +55,13 @@ pub struct Conditions {
 pub struct Attached {
     /// The node's log.
     pub log: Arc<RaftLog<R>>,
-    /// The process that responds.
+    /// The lifetime of the node's process. The tasks that handle requests are spawned in it.
     pub life: Arc<Life>,
-    /// Held while a flush, or the switch to a received snapshot, is under way.
+    /// A lock that is held during a flush, and during the switch to a received snapshot.
     pub gate: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// What the network needs of the world around it.
+/// The interface through which the network calls the rest of the simulation.
 pub trait Surroundings: Send + Sync {
     /// Runs the delivery of a message, in a task that survives the crash of any node.
     fn carry(&self, delivery: BoxFuture<'static, ()>);
@@ -170,12 +170,12 @@ impl Hub {
         access(&mut self.state.lock().messages)
     }
 
-    /// What links do to messages now.
+    /// Returns the current delay, loss and duplication of all links.
     pub fn conditions(&self) -> Conditions {
         self.state.lock().conditions
     }
 
-    /// Changes what links do to messages.
+    /// Changes the delay, loss and duplication of all links.
     pub fn set_conditions(&self, conditions: Conditions) {
         self.state.lock().conditions = conditions;
     }
@@ -190,7 +190,7 @@ impl Hub {
         self.state.lock().homes.get(&replica).copied()
     }
 
-    /// Reads or changes the state of single links.
+    /// Reads or changes the impairments of individual links.
     pub fn impair<T>(&self, change: impl FnOnce(&mut Impairments) -> T) -> T {
         change(&mut self.state.lock().impairments)
     }
@@ -564,7 +564,7 @@ impl Network for Link {
                         return std::future::pending().await;
                     }
                 }
-                // This marks a proper end, as opposed to a broken stream.
+                // Send `None` so that the receiver can distinguish the end of the snapshot from a broken stream.
                 out.send(None, 0).await;
                 std::future::pending::<!>().await
             };
@@ -578,9 +578,9 @@ impl Network for Link {
     }
 }
 
-/// Returns the stream of a snapshot's frames for its receiver. The last frame waits until no flush is in progress, and
-/// keeps new flushes from beginning. In production the installing thread blocks at that point, but the simulation has
-/// only one thread.
+/// Returns the stream of a snapshot's frames for its receiver. Before it yields the last frame, the stream locks
+/// `gate`, which waits for a running flush and blocks new flushes. In production the installing thread blocks at that
+/// point, but the simulation has only one thread.
 fn gated(
     inlet: Inlet<Option<Bytes>>,
     gate: Arc<tokio::sync::Mutex<()>>,

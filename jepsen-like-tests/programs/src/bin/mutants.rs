@@ -202,8 +202,8 @@ async fn run_tests(bugs: &[&Tested], tests: &MutantTests, program: &Path) -> u64
 }
 
 /// Calls `run` for two bugs at a time, and returns the sum of the results. Use it only for bugs that needn't be caught
-/// within a time limit. Running them in parallel is safe, because their tests and scenarios also do so when no bug is
-/// planted.
+/// within a time limit. Running two at once is safe, because the same tests and scenarios also run in parallel when no
+/// bug is planted.
 async fn two_at_once<Bug>(bugs: &[&Bug], run: impl AsyncFn(&Bug) -> u64) -> u64 {
     let next = Cell::new(0);
     let lane = async || {

@@ -40,7 +40,7 @@ pub(super) struct Agent {
     uses_relays: bool,
 }
 
-/// Starts the agents of all nodes. They run until the world closes.
+/// Starts the agents of all nodes. They run until the simulation ends.
 pub(super) fn start(world: &Arc<World>, case: &Case) -> Arc<Agents> {
     let remedies = case.remedies;
     let agent = |node| Agent {
@@ -122,7 +122,7 @@ impl Prober for Agent {
 }
 
 impl Agent {
-    /// Exchanges reports with `peer` every second, as `Hello` does.
+    /// Exchanges connectivity reports with `peer` every second, as a real node does with the call `Hello`.
     async fn probe(self: Arc<Self>, peer: Arc<Agent>) {
         let hub = &self.world.hub;
         loop {
@@ -171,7 +171,8 @@ impl Agent {
         }
     }
 
-    /// Starts a task that checks the link to `node` until it works.
+    /// Starts a task that checks the link to `node` repeatedly until the link is up. Does nothing if such a task is
+    /// already running.
     pub(super) fn suspect(self: &Arc<Self>, node: Address) {
         if !self.suspects.lock().insert(node) {
             return;

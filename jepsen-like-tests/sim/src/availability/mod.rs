@@ -1,8 +1,9 @@
 //! Checks that the group stays available during partial network failures (AVL-1 to AVL-3).
 //!
 //! A run has one [`Case`]. The case's network fault begins once the group has settled, and persists. Starting ten
-//! seconds later, each node that has to serve must repeatedly commit a write and get a read index. The usual clients
-//! run at the same time, so the observer still checks that nothing is lost and that no read is stale.
+//! seconds later, each node that the case expects to serve requests must repeatedly commit a write and get a read
+//! index. The usual clients run at the same time, so the observer still checks that nothing is lost and that no read is
+//! stale.
 
 mod agent;
 
@@ -28,11 +29,11 @@ const WORKS_WITHIN: Duration = Duration::from_secs(10);
 const ELECTS_WITHIN: Duration = Duration::from_secs(8);
 /// The time after which a request counts as failed.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a request waits for one node.
+/// How long one attempt of a request waits for a node, before the request is retried.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1_500);
 const PAUSE: Duration = Duration::from_millis(250);
-/// The length of a burst of packet loss. It is longer than the election timeouts for a nearby leader, and shorter than
-/// those for a leader that is 150 ms away.
+/// The length of a burst of packet loss. It is longer than the election timeouts that followers use if the leader is
+/// nearby, and shorter than the timeouts that they use if the leader is 150 ms away.
 const BURST: Duration = Duration::from_millis(1_300);
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 
@@ -169,7 +170,8 @@ async fn inflict(world: &Arc<World>, agents: &Agents, case: &Case, until: Durati
     set_failing(0);
 }
 
-/// Proposes an entry at a node. If the entry is committed, also gets a read index there.
+/// Proposes an entry at a node. If the entry is committed, also gets a read index there. The result is `Unknown` if the
+/// node isn't running or gets no read index.
 fn write_at(world: &Arc<World>, node: Address, order: Order) -> impl Future<Output = WriteResponse> + use<> {
     let task = world.running(node).map(|running| {
         let world = world.clone();
@@ -231,7 +233,8 @@ async fn serves(world: &Arc<World>, node: Address, agent: &Arc<Agent>) -> bool {
     false
 }
 
-/// Returns a node that still acts as the leader of an earlier term, although it can call every voter.
+/// Returns a node that still acts as the leader of an earlier term, although it can call every voter. This is checked
+/// only for `Trouble::Refused`, and only while the group has a leader.
 fn stale_leader(world: &World, case: &Case) -> Option<Address> {
     let (Trouble::Refused(links), Some(leader)) = (&case.trouble, world.leader()) else {
         return None;

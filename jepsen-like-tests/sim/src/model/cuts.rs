@@ -7,7 +7,7 @@ use super::Model;
 use crate::content::Erasure;
 use crate::series::Selector;
 
-/// The retention and the cut of one tenant, or the default for all tenants.
+/// The retention and the cut of one tenant, or the shard-wide retention and cut that apply to all tenants.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cut {
     retention_ms: Option<u64>,
@@ -108,7 +108,8 @@ impl Model {
             .collect()
     }
 
-    /// Keeps a shard's first limits from counting as a shortened retention, because they only replace the default.
+    /// Sets the previous retention to zero. A shard's first limits only replace the default, so they must not count as
+    /// a shortened retention and start a grace period.
     pub(super) fn forget_default_retention(&mut self) {
         self.cut.retention_ms = Some(0);
     }

@@ -25,7 +25,7 @@ impl Model {
     /// Adds `amount` to a sum, by storing a new sample after the sum's newest sample. If that newest sample is deleted
     /// or too old, the sum restarts from zero.
     fn add(&mut self, index: u64, sum: Series, t: i64, amount: f64) {
-        // A series without samples continues where the last series with the same labels ended.
+        // If the series has no samples, continue from the newest sample of the ended series that had the same labels.
         let ended = self.series[&sum].ended_ms.iter().map(|(_, newest_ms)| *newest_ms);
         let ended_ms = ended.max().filter(|ms| *ms >= self.cut_ms(sum));
         let newest_ms = self.newest_ms(sum).or(ended_ms).unwrap_or(i64::MIN);

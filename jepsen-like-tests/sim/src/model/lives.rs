@@ -14,11 +14,11 @@ use crate::series::{Series, tenant_of};
 /// What has happened since the last time that inactive series were ended.
 #[derive(Debug, Default)]
 pub(super) struct SinceEnding {
-    /// The activity span of the log's time at that point.
+    /// The activity span that the log's time was in when series were last ended.
     span: Option<i64>,
-    /// How many ids had been assigned at that point.
+    /// The number of ids that had been assigned when series were last ended.
     ids: usize,
-    /// The older activity spans that were written to since then. These spans no longer count for the limits.
+    /// The activity spans that were written to since then, although they were too old to count for the limits.
     written: BTreeSet<i64>,
 }
 
@@ -47,7 +47,8 @@ impl Model {
     }
 
     /// Registers a series that comes with its labels, unless it is known, and returns its id. Returns `UNREGISTERED` if
-    /// a limit refuses it.
+    /// a limit refuses the series. The limits also apply to a known series that is inactive and would become active
+    /// again.
     pub(super) fn register(&mut self, part: &Part, ordinal: usize) -> u64 {
         let series = part.series[ordinal];
         let tenant = part.tenant;
@@ -109,8 +110,11 @@ impl Model {
         }
     }
 
-    /// Ends the inactive series when a new span begins, or when the shard is full of inactive series. An inactive
-    /// series without samples is retired instead.
+    /// Ends the inactive series when a new activity span begins, or when the shard is full of inactive series. An
+    /// inactive series without samples is retired instead.
+    ///
+    /// A series doesn't end while it has an exemplar. Unless the shard is full, it also doesn't end if the span of its
+    /// newest sample, or the next span, is in `SinceEnding::written`.
     pub(super) fn end_inactive(&mut self, index: u64) {
         let inactive = self.lives().filter(|(_, live)| !self.counts(live.last_span));
         let inactive: Vec<Series> = inactive.map(|(series, _)| series).collect();

@@ -12,7 +12,7 @@ pub(crate) enum Status {
     Passed,
     Failed,
     Skipped,
-    /// The step has not yet run to its end.
+    /// The step hasn't run yet, or was stopped before it ended.
     Left,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Row {
     took: Option<Duration>,
     /// The reason and the log of each failed attempt.
     failures: Vec<String>,
-    /// Why the step was skipped, or has not run to its end.
+    /// Why the step was skipped, or the log of its last attempt if that attempt was stopped.
     remark: Option<String>,
 }
 

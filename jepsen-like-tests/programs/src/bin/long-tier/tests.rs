@@ -1,6 +1,6 @@
 //! Tests the runner with small real commands, and tests how the tier turns a list of tests into steps.
 //!
-//! A step without a kind runs alone, so such steps run in the order in which they are given.
+//! A step runs alone unless a test gives it a `Kind`. Such steps therefore run in the order in which they are given.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -156,7 +156,7 @@ fn a_second_call_runs_only_what_has_not_passed_and_shows_the_flake() {
     ];
     assert!(!call(dir.path(), &steps).is_good());
     std::fs::write(dir.path().join("mended"), "").unwrap();
-    // The third call runs nothing, and still has to show the failure.
+    // Call the runner twice more. The last call has nothing left to run, but must still show the earlier failure.
     for _ in 0..2 {
         let table = call(dir.path(), &steps);
         assert!(table.is_good());
@@ -449,7 +449,7 @@ fn steps_of(ignored: &[(&str, &str)]) -> Vec<Step> {
     steps_from(None, ignored)
 }
 
-/// Like [`steps_of`], but also takes the program that the upgrade starts from.
+/// Like [`steps_of`], but also takes the old `quorate` binary that the upgrade step starts from.
 fn steps_from(from: Option<PathBuf>, ignored: &[(&str, &str)]) -> Vec<Step> {
     let mut tests = vec![Test {
         package: "jepsen-like-tests/sim".to_owned(),

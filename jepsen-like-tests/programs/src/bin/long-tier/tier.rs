@@ -27,18 +27,18 @@ const BUILD_LIMIT: Duration = Duration::from_hours(4);
 
 /// The package whose tests run one at a time.
 const FAULT_TESTS: &str = "jepsen-like-tests";
-/// The number of tests per step in the other packages. Their tests run in parallel, so a step needs several times as
-/// many tests as nextest has threads, to keep those busy.
+/// The maximum number of tests per step in packages other than `FAULT_TESTS`. Tests in those packages run in parallel,
+/// so a step needs several times as many tests as nextest has threads, to keep the threads busy.
 const TESTS_PER_STEP: usize = 16;
-/// Prefixes of the names of tests that are ignored for a reason other than their length.
+/// Name prefixes of tests that are marked `#[ignore]` for a reason other than being slow.
 const NOT_LONG: [&str; 3] = ["child_", "conda_", "manual_"];
 
 const SIMULATION_TEST: &str = "seeds::no_seed_breaks_a_rule";
 /// A test that gets its own step, because it takes as long as a whole step of other tests.
 const RECOVERIES_TEST: &str = "recovery::no_sequence_on_real_processes_loses_data";
 
-/// A test that replaces the program `jepsen` for one mix of faults. It injects every kind of fault in the mix, and
-/// asserts more than `jepsen` does.
+/// A test that runs instead of the program `jepsen` for one mix of faults. The test injects every kind of fault in the
+/// mix, and asserts more than `jepsen` does.
 struct MixTest {
     mix: &'static str,
     test: &'static str,
@@ -97,7 +97,7 @@ const TARGETS: [Target; 4] = [
     },
 ];
 
-/// A group of planted bugs that the same suite catches.
+/// A group of planted bugs that one test suite is expected to catch.
 struct Bugs {
     suite: &'static str,
     names: Vec<&'static str>,
@@ -106,19 +106,19 @@ struct Bugs {
     kind: Kind,
 }
 
-/// What the steps depend on, besides the code.
+/// The inputs that determine the steps, besides the source code.
 #[derive(Debug)]
 pub(crate) struct Tier {
     pub(crate) target_dir: PathBuf,
     /// The commit that the upgrade starts from.
     pub(crate) release: String,
-    /// The program of that commit, if it is already built.
+    /// The `quorate` binary of that commit, if it is already built.
     pub(crate) from: Option<PathBuf>,
     pub(crate) has_micromamba: bool,
 }
 
 impl Tier {
-    /// The step that makes a build.
+    /// Returns the step that performs `build`.
     pub(crate) fn build(&self, build: Build) -> Step {
         let step = |name, command| Step::new(format!("build/{name}"), command, BUILD_LIMIT);
         match build {
@@ -136,7 +136,8 @@ impl Tier {
         }
     }
 
-    /// Returns all steps, in the order of the table. Each long test among `tests` is in one of them.
+    /// Returns all steps, in the order of the table of results. Each long test among `tests` is run by one of the
+    /// steps.
     pub(crate) fn steps(&self, tests: &[Test]) -> Result<Vec<Step>> {
         let mut long: Vec<&Test> = tests.iter().filter(|test| is_long(test)).collect();
         let mut steps = self.mixes(&mut long);
@@ -149,7 +150,7 @@ impl Tier {
             &[simulation],
         ));
 
-        // `make test-senders` runs these tests, with the programs that they need.
+        // These tests need no step of their own: `make test-senders` runs them, with the programs that they need.
         long.retain(|test| !test.name.contains("log_senders::"));
         let kubelet: Vec<Step> = long
             .extract_if(.., |test| test.name.contains("real_kubelet::"))
@@ -188,7 +189,8 @@ impl Tier {
         Ok(step(&from, &hash).needing(&[Build::Programs]))
     }
 
-    /// Returns a step for each mix. The tests that run in place of a mix are removed from `long`.
+    /// Returns a step for each mix of faults. If a mix has a test in `MIX_TESTS`, the step runs that test, and the test
+    /// is removed from `long`.
     fn mixes(&self, long: &mut Vec<&Test>) -> Vec<Step> {
         let mut step = |name: &str, kind, has_crash_points| {
             let twin = MIX_TESTS.iter().find(|twin| twin.mix == name);
@@ -212,7 +214,7 @@ impl Tier {
     }
 
     /// Returns the step for the shortest run of a mix. The run lasts a minute, or longer until every kind of fault has
-    /// had its turn.
+    /// been injected.
     fn jepsen(&self, mix: &str, has_crash_points: bool) -> Step {
         let out = self.target_dir.join("jepsen-runs").display().to_string();
         let program = self.program("jepsen");
@@ -327,7 +329,8 @@ fn step_of_fault_tests(tests: &[&Test]) -> Step {
 }
 
 fn tests_step(name: String, kind: Kind, tests: &[&Test]) -> Step {
-    // A step gets half of nextest's slots, because other steps run beside it.
+    // Give the step half of the `test-threads` in nextest's configuration, because other steps may run at the same
+    // time.
     let mut words = command(["env", "NEXTEST_TEST_THREADS=2", RUN_TESTS]);
     words.extend(command(["--no-fail-fast", "--", "--include-ignored", "--exact"]));
     words.extend(tests.iter().map(|test| test.name.clone()));
