@@ -14,9 +14,9 @@ pub const FIRST_LEADER: Address = 1;
 pub enum Remedies {
     /// Only elections, as in a cluster whose nodes don't report the state of their links.
     Elections,
-    /// Leaders also hand over their groups, as with `peer_relay: false`.
+    /// Leaders also hand over their groups to voters with better links, as in a cluster with `peer_relay: false`.
     Handovers,
-    /// Nodes relay for each other too, as by default.
+    /// Nodes also relay connections for each other, as they do with the default configuration.
     Relays,
 }
 
@@ -34,7 +34,7 @@ pub enum Trouble {
     NoNewConnections,
     /// The listed nodes are in a second site, which is the given round trip away from the others.
     Sites(Vec<Address>, Duration),
-    /// The leader has this round trip to all others.
+    /// The round trip between the leader and each other node takes this long.
     Distant(Duration),
     /// The leader's links carry 1 Mbit/s, and clients write more than that to it.
     Narrow,
@@ -45,7 +45,7 @@ pub enum Trouble {
     Flapping(Duration),
     /// All nodes are 150 ms apart, with 20 ms of jitter and 1 % loss.
     Regions,
-    /// All nodes are 150 ms apart, and one of them is gone.
+    /// All nodes are 150 ms apart, and node 3 is unreachable.
     RegionsWithoutOne,
     /// All nodes are 150 ms apart. Now and then the leader's packets are lost for more than a second.
     RegionsWithBursts,
@@ -103,7 +103,7 @@ fn named() -> Vec<Case> {
         (3, Trouble::Narrow, Relays),
         (3, Trouble::ClosedPort, Relays),
         (3, Trouble::NoDiscovery, Relays),
-        // No node reaches all others, so handovers alone can't serve them all.
+        // No node reaches all others, so only relays can let every node serve requests.
         (5, Trouble::Lost(both_ways(&[(1, 2), (3, 4), (5, 1)])), Relays),
         (3, Trouble::RegionsWithoutOne, Relays),
         (3, Trouble::Flapping(ms(700)), Relays),
@@ -163,11 +163,12 @@ fn larger_than_its_group(number: u64) -> Case {
 impl Case {
     /// The number of named cases. They have the lowest case numbers.
     pub const NAMED: u64 = 28;
-    /// The end of the second range of case numbers, which follows the named cases. This range covers all 64 ways to cut
-    /// the links of three nodes, as lost packets and as refused dials, with each remedy.
+    /// The end of the second range of case numbers, which follows the named cases. This range covers all 64 subsets of
+    /// the links between three nodes. Each subset is tested with lost packets and with refused connections, and with
+    /// each of the `Remedies`.
     pub const ALL_OF_THREE: u64 = Self::NAMED + 64 * 2 * 3;
-    /// The end of the third range of case numbers, which has random cuts of five voters. Cases with higher numbers have
-    /// more nodes than voters.
+    /// The end of the third range of case numbers, whose cases cut random links between five voters. Cases with higher
+    /// numbers have more nodes than voters.
     pub const ALL_VOTE: u64 = Self::ALL_OF_THREE + 1_500;
 
     fn of_three_voters(nodes: u64, trouble: Trouble) -> Case {
@@ -255,8 +256,8 @@ impl Case {
         (1..=self.voters).filter(|node| has(members, *node)).collect()
     }
 
-    /// Returns the nodes that have to serve if relays are allowed: the members of connected majorities, and the nodes
-    /// without a replica that reach every voter. Returns none if there is no such majority.
+    /// Returns the nodes that have to serve requests if relays are allowed: the members of connected majorities, and
+    /// the nodes without a replica that reach every voter. The list is empty if there is no connected majority.
     pub fn serving_nodes(&self) -> Vec<Address> {
         let mut serving = self.connected_majorities();
         if !serving.is_empty() {

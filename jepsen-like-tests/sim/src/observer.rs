@@ -38,7 +38,7 @@ struct Applied {
     registered: Vec<u64>,
 }
 
-/// A sample that was sent.
+/// What clients have sent for one series and timestamp.
 #[derive(Default)]
 struct Sent {
     /// Values that some request carried.
@@ -47,7 +47,7 @@ struct Sent {
     acked: Option<(Value, u64)>,
 }
 
-/// Everything that was seen of a run.
+/// The record of everything that happened in a run, against which the invariants are checked.
 #[derive(Default)]
 pub struct Observer {
     violation: Option<Violation>,
@@ -59,7 +59,7 @@ pub struct Observer {
     pub model: Model,
     /// What a group of records must hold.
     pub records: RecordModel,
-    /// What each node applied last since its process began.
+    /// The index that each node's state machine has reached in its current process.
     last: BTreeMap<Address, Option<u64>>,
     /// The logical checksums by log index, each with the node that reported it first.
     checksums: BTreeMap<u64, (u64, Address)>,
@@ -82,7 +82,7 @@ pub struct Observer {
     pub reads: u64,
     /// How many of the `reads` were linearizable.
     pub linearizable: u64,
-    /// Checksums that were compared with another replica's.
+    /// The number of checksums that were compared with another replica's and matched.
     pub compared: u64,
 }
 
@@ -121,7 +121,8 @@ impl Observer {
         }
     }
 
-    /// Records that a replica's state machine is at `index`, when its process starts or after a snapshot.
+    /// Records that a replica's state machine is at `index`, when its process starts or after a snapshot. Reports a
+    /// violation if no replica has applied that index.
     pub fn stands(&mut self, node: Address, index: Option<u64>) {
         self.last.insert(node, index);
         if let Some(index) = index
@@ -237,8 +238,8 @@ impl Observer {
         }
     }
 
-    /// Checks the log that a replica has recovered after a restart. It must still have every vote that the replica has
-    /// sent to a peer.
+    /// Checks the log that a replica has recovered after a restart. The log must still have the last vote that the
+    /// replica has granted to a peer, or a vote of a later term.
     pub fn recovered(&mut self, node: Address, replica: ReplicaId, log: &RecoveredLog) {
         let given = self.votes.range((replica, 0)..=(replica, u64::MAX)).next_back();
         let Some(((_, term), candidate)) = given else {
@@ -321,9 +322,10 @@ impl Observer {
     ///
     /// An entry that some replica applied is committed, so no replica may truncate it, unless a snapshot covers it.
     ///
-    /// If a snapshot's last entry conflicts with the log, openraft drops all entries that it doesn't know to be
-    /// committed while it installs the snapshot. That is safe even if the installation is interrupted. The majority
-    /// that committed the snapshot's last entry doesn't include this replica, and has all earlier entries.
+    /// There is one exception. If a snapshot's last entry conflicts with the log, openraft drops all entries that it
+    /// doesn't know to be committed while it installs the snapshot. That is safe even if the installation is
+    /// interrupted, because the majority that committed the snapshot's last entry doesn't include this replica, and has
+    /// all earlier entries. Such a truncation is only recorded here, and `installed` checks it.
     fn truncating(
         &mut self,
         node: Address,
@@ -463,7 +465,8 @@ impl Observer {
     }
 
     /// Checks a full scan. It must contain every acknowledged sample, unless the sample was deleted since or is older
-    /// than `cut_ms`. Each sample in the scan must have been sent, except those of sums.
+    /// than `cut_ms`. Each sample in the scan must have been sent by a client, except the samples of sums, which the
+    /// shard computes from deltas.
     pub fn scanned(&mut self, what: &str, all: &Samples) {
         for ((series, t), sent) in &self.sent {
             let Some((acked, at)) = sent.acked.filter(|_| *t >= self.model.cut_ms(*series)) else {

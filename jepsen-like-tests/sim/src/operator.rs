@@ -9,7 +9,7 @@ use crate::plan::Plan;
 use crate::random::Random;
 use crate::series::{Selector, TENANTS, labels};
 
-/// The next command.
+/// Returns a random command of an operator.
 pub fn order(random: &mut Random, plan: &Plan, now_ms: i64) -> Order {
     let limited = plan.limits.quota_epoch > 0;
     match random.below(100) {

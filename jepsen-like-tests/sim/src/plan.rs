@@ -1,4 +1,5 @@
-//! The plan of a run, which is derived entirely from the seed. A shrunk run has the same plan with parts left out.
+//! The plan of a run, which is derived entirely from the seed. A shrunk run has the same plan, but with fewer faults,
+//! fewer clients or a shorter duration.
 
 use std::time::Duration;
 
@@ -55,7 +56,7 @@ pub enum MoveStep {
     HandOver,
     /// The leader changes the voters.
     Switch,
-    /// The group is in the joint configuration of that change.
+    /// The group is in the joint configuration that `Switch` began.
     Joint,
     /// The leader asks the meta group to revert the move, because the target is down.
     Revert,
@@ -83,7 +84,7 @@ impl MoveStep {
     ];
 }
 
-/// A node's part in a move.
+/// A node's role in a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Party {
     /// The node that has the old replica.
@@ -116,7 +117,7 @@ pub struct MoveCrash {
     pub down: Duration,
 }
 
-/// A crash inside a call of a store of records, just before a sync.
+/// A crash during a call to a record store, just before the store syncs a file or directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SyncCrash {
     /// What the store is doing.
@@ -149,7 +150,7 @@ pub enum Point {
 /// One fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// A process ends at its `polls`-th poll after the fault begins.
+    /// A process crashes after its tasks have been polled `polls` times since the fault began.
     CrashAt {
         /// The node.
         victim: Victim,
@@ -185,11 +186,11 @@ pub enum Fault {
         /// Whether clients are cut off from the leader too. Otherwise they keep calling a deposed leader.
         clients: bool,
     },
-    /// While nothing is written, a follower is cut off until it stands for election. Then the other followers restart,
-    /// and are cut off from the leader too. If they granted their votes right after the restart, a second leader would
-    /// be elected within the old leader's lease.
+    /// A fault that tries to get a second leader elected during the old leader's lease. While nothing is written, a
+    /// follower is cut off until it stands for election. Then the other followers restart, and are cut off from the
+    /// leader too. They must not grant their votes right after the restart, because the lease is still valid.
     LeaseTrap {
-        /// How long the follower is cut off first, at least.
+        /// The minimum time for which the follower is cut off before the other followers restart.
         first: Duration,
     },
     /// A process ends soon after it reaches a point of its work.
@@ -205,7 +206,7 @@ pub enum Fault {
         /// How long the node stays down.
         down: Duration,
     },
-    /// A process ends inside a call of its store of records.
+    /// A process crashes during a call to its record store, just before a sync.
     CrashBeforeSync(SyncCrash),
     /// Links are worse for a while.
     BadLinks {
@@ -259,7 +260,7 @@ pub enum Fault {
         down: Duration,
         /// The frame of the snapshot after which the node crashes.
         frame: u64,
-        /// How many polls after that frame.
+        /// The number of polls from that frame to the crash.
         polls: u64,
     },
     /// A node's disk is replaced by an empty one; the node comes back under a new replica id.
@@ -269,7 +270,8 @@ pub enum Fault {
     },
     /// A replica moves to the node that has none.
     Move {
-        /// The node that loses its replica. The number in `Victim::Node` counts only the nodes that have a replica.
+        /// The node that loses its replica. Here the number in `Victim::Node` is not an address, but an index into the
+        /// nodes that have a replica.
         source: Victim,
         /// The crashes during the move.
         crashes: Vec<MoveCrash>,
@@ -316,16 +318,16 @@ pub struct Plan {
     pub behaviour: DiskBehaviour,
     /// Time between flushes of a node.
     pub flush_every: Duration,
-    /// Entries kept by a purge.
+    /// The number of entries that a purge keeps in the log.
     pub keep_entries: u64,
     /// How long the log is kept for the receiver of a snapshot.
     pub purge_hold: Duration,
-    /// Milliseconds on the nodes' clocks per millisecond of virtual time. It is large because retention and retirement
-    /// take days.
+    /// Milliseconds on the nodes' clocks per millisecond of virtual time. It is large in some runs, because expiry and
+    /// retirement take days.
     pub pace: i64,
     /// Limits of the shard.
     pub limits: Limits,
-    /// How many series there are at first.
+    /// The number of series in the fixed set that all clients write to.
     pub series: u32,
     /// Faults with their times, in order.
     pub faults: Vec<(Duration, Fault)>,
@@ -474,7 +476,7 @@ impl Plan {
             .any(|(_, fault)| matches!(fault, Fault::Move { .. }))
     }
 
-    /// The highest node that ever has a replica.
+    /// Returns the highest address of a node that has a replica at some time during the run.
     pub fn last_node(&self) -> Address {
         self.nodes + u64::from(self.has_moves())
     }
@@ -493,8 +495,8 @@ impl Plan {
     }
 }
 
-/// Adds moves to two out of five runs. Those runs replace no disk, because the harness follows only one membership
-/// change at a time.
+/// Adds moves to two out of five runs. It also removes `Fault::Wipe` from those runs, because the harness can track
+/// only one membership change at a time.
 fn add_moves(faults: &mut Vec<(Duration, Fault)>, seed: u64, nodes: u64, lasts: Duration) {
     let r = &mut Random::new(seed).fork("moves", 0);
     if !r.permille(400) {
@@ -676,8 +678,8 @@ fn fault(r: &mut Random, nodes: u64, calm: Conditions) -> Fault {
     }
 }
 
-/// Chooses links to cut. They isolate a minority, split the nodes into two sides that only one node bridges, cut the
-/// clients off from one node, or are a few random links.
+/// Returns links to cut, in one of four patterns: a minority is isolated, two sides are connected only by a bridge
+/// node, the clients are cut off from one node, or a few random links are cut.
 fn links(r: &mut Random, nodes: u64) -> Vec<(Address, Address)> {
     let mut all: Vec<Address> = (1..=nodes).collect();
     r.shuffle(&mut all);

@@ -26,8 +26,8 @@ const QUIET_TRIES: u32 = 5;
 /// The time within which a follower has to request pre-votes. It allows for the last heartbeat's delay, a lease, an
 /// election timeout, and openraft's tick.
 const REQUEST_WITHIN: Duration = Duration::from_millis(1_200);
-/// Like `REQUEST_WITHIN`, but after the leader has offered its leadership. The offer may wake openraft on the
-/// followers, and openraft waits 900 ms longer if it has ever seen a longer log than its own.
+/// Like `REQUEST_WITHIN`, but after the leader has begun a leadership transfer whose message is lost. The transfer may
+/// wake openraft on the followers, and openraft waits 900 ms longer if it has ever seen a longer log than its own.
 const REQUEST_AFTER_OFFER_WITHIN: Duration = Duration::from_millis(2_200);
 /// The time within which a leader has to be elected. Votes split by chance, so this leaves room for twenty elections.
 const ELECTS_WITHIN: Duration = Duration::from_secs(10);
@@ -42,8 +42,8 @@ const REPORTS_WITHIN: Duration = Duration::from_millis(1_300);
 /// The time within which a leader without a quorum has to allow its followers to elect a new leader. It allows for a
 /// heartbeat interval, and a probe of the voters that gets no response.
 const PAUSES_WITHIN: Duration = Duration::from_millis(600);
-/// The time within which a stuck write has to wake the group. It allows for the write's last progress, and two
-/// heartbeats that find no further progress.
+/// The time within which a stuck write has to wake the quiescent group. It allows for the time until the write stops
+/// making progress, and two heartbeats that find no further progress.
 const WAKES_WITHIN: Duration = Duration::from_millis(1_200);
 /// The time within which a follower that is cut off counts as absent. It allows for two seconds of failed heartbeats,
 /// and an attempt to replicate that was in flight.
@@ -62,7 +62,8 @@ pub(crate) enum Lost {
 /// A fault that is injected into a quiescent group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trap {
-    /// A single write is committed, and no other follows. A follower may be cut off just at the commit.
+    /// A single write is committed, and no other write follows. This is done twice, and the second time a follower is
+    /// cut off right at the commit.
     LastCommit,
     /// The leader is killed, and starts again at once.
     LeaderRestarts,
@@ -76,11 +77,12 @@ pub(crate) enum Trap {
     LeaderDiskHangs,
     /// The disks of all followers hang in a write.
     FollowerDisksHang,
-    /// The leader offers its leadership, and the offer is lost.
+    /// The leader tries to transfer its leadership, and the `TRANSFER_LEADER` message is lost.
     OfferLost,
 }
 
-/// Returns the traps of a seed. Two out of five runs have traps.
+/// Returns the faults to inject into the quiescent group for a seed. Two out of five runs get two such faults, and the
+/// others get none.
 pub(crate) fn traps(seed: u64) -> Vec<Trap> {
     let mut all = vec![
         Trap::LastCommit,
@@ -124,8 +126,9 @@ pub(crate) async fn spring(world: &Arc<World>, trap: Trap) {
     }
 }
 
-/// Waits until the group sends nothing but node heartbeats. Returns `None` if a fault has left a learner behind,
-/// because that learner may be gone for good and keep the group awake.
+/// Waits until the group sends nothing but node heartbeats, and fails if that takes too long. Returns `None` if an
+/// earlier fault has left a learner in the group, because that learner may never respond again, which keeps the group
+/// from becoming quiescent.
 async fn quiescent(world: &Arc<World>) -> Result<Option<Idle>, Broken> {
     let others = || world.hub.messages(|all| all.sent(|kind| kind != NODE_HEARTBEAT));
     for _ in 0..QUIET_TRIES {
@@ -199,7 +202,7 @@ struct Idle {
     world: Arc<World>,
     leader: Address,
     followers: Vec<Address>,
-    /// What runs on the leader.
+    /// The leader's running process.
     running: Running,
     term: u64,
 }

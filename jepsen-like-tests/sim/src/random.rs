@@ -33,7 +33,7 @@ impl Random {
         low + self.below(high - low + 1)
     }
 
-    /// True with the given probability, in permille.
+    /// Returns `true` with the given probability, in permille.
     pub fn permille(&mut self, chance: u64) -> bool {
         self.below(1000) < chance
     }

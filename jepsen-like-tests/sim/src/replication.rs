@@ -34,9 +34,9 @@ pub struct Replication {
 }
 
 impl Replication {
-    /// Records that a replica has applied a membership. In a joint membership only the new voters count, because the
-    /// leader switches to the uniform one as soon as the joint one is committed, and then no longer needs the old
-    /// voters.
+    /// Records that a replica has applied a membership. In a joint membership only the new voters count. The leader
+    /// switches to the membership of the new voters alone as soon as the joint membership is committed, and then no
+    /// longer needs the old voters.
     pub fn membership(&mut self, index: u64, mut voter_sets: Vec<Vec<ReplicaId>>) {
         if self.voters.as_ref().is_none_or(|(known, _)| *known < index) {
             self.voters = voter_sets.pop().map(|voters| (index, voters));

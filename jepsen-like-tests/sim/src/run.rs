@@ -30,9 +30,9 @@ const LOOK: Duration = Duration::from_millis(100);
 /// How to run.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RunOptions {
-    /// Keep the lines of the trace.
+    /// Whether to keep the lines of the trace, and not only their digest.
     pub keep_trace: bool,
-    /// Record what the executor does as well: every poll, wake, timer and random number.
+    /// Whether to record what the executor does: every poll, wake, timer and random number.
     pub keep_schedule: bool,
 }
 
@@ -41,13 +41,13 @@ pub struct RunOptions {
 pub struct Outcome {
     /// The rule that was broken, if any.
     pub violation: Option<Violation>,
-    /// Virtual time.
+    /// The virtual time that the run took.
     pub simulated: Duration,
     /// What happened.
     pub counts: Counts,
-    /// Acknowledged requests and samples.
+    /// The number of acknowledged requests, and the number of acknowledged samples.
     pub acked: (u64, u64),
-    /// Reads that were compared, and linearizable ones among them.
+    /// The number of reads that were compared with the model, and how many of them were linearizable.
     pub reads: (u64, u64),
     /// Entries that were applied.
     pub entries: u64,
@@ -176,7 +176,7 @@ async fn act(world: &Arc<World>) {
         }
     }
     prove(world, "after the last power cut").await;
-    // The quiescence traps test only the Raft log, so it is enough to run them with a shard.
+    // The faults for a quiescent group test only the Raft log, so it is enough to inject them in runs with a shard.
     if world.plan.has_records {
         return;
     }
@@ -227,7 +227,8 @@ async fn heal(world: &Arc<World>) {
     }
 }
 
-/// Waits until the cluster agrees, then checks that it serves requests, and reads all its data.
+/// Waits until the nodes have converged on the members, the leader and the log. Then checks that the cluster serves
+/// requests, and compares all its data with the model.
 async fn prove(world: &Arc<World>, when: &str) {
     if let Err(last) = converge(world).await {
         return world.violate("not_live", format!("{when}: {last}"));

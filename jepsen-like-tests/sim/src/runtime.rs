@@ -35,7 +35,7 @@ pub enum Death {
     Stopped,
 }
 
-/// Ends the life whose task runs now, as `std::process::abort` would.
+/// Ends the life whose task is running, as `std::process::abort` would.
 pub fn abort(reason: &str) {
     die(Death::Aborted(reason.to_owned()));
 }
@@ -122,7 +122,7 @@ impl Life {
         self.state.lock().kill_at = None;
     }
 
-    /// Stops polling its tasks until [`resume`](Self::resume), like SIGSTOP.
+    /// Stops polling the life's tasks until [`resume`](Self::resume), like SIGSTOP.
     pub fn pause(&self) {
         self.state.lock().paused = true;
     }
@@ -139,7 +139,7 @@ impl Life {
         }
     }
 
-    /// Ends the life now. Its other futures are dropped before this returns. Don't call this from one of the life's own
+    /// Ends the life now. Its futures are dropped before this returns. Don't call this from one of the life's own
     /// tasks, which use [`abort`] instead.
     pub fn kill(&self, death: Death) {
         let on_death = {
@@ -151,7 +151,8 @@ impl Life {
         };
         let remains = on_death.map(|call| call(death));
         loop {
-            // Dropping a task may spawn another task. That task is dead from the start, and is not added to the list.
+            // Dropping a task may spawn another task. Because the life is dead, that task is dropped at once and not
+            // added to the list.
             let tasks = std::mem::take(&mut self.state.lock().tasks);
             if tasks.is_empty() {
                 break;
@@ -176,7 +177,7 @@ impl Life {
         }
     }
 
-    /// Keeps the waker for later if the life is paused.
+    /// If the life is paused, stores the waker until it resumes, and returns `true`.
     fn hold(&self, waker: &Waker) -> bool {
         let mut state = self.state.lock();
         let hold = state.paused && !state.dead;
@@ -191,7 +192,7 @@ thread_local! {
     static SCHEDULE: RefCell<Schedule> = RefCell::default();
 }
 
-/// What this thread's simulation is doing.
+/// The lives of the simulation that runs on this thread.
 #[derive(Default)]
 struct Schedule {
     /// The lives being polled or dropped, innermost last.
@@ -234,7 +235,7 @@ impl<T: Send> Discard for Cell<T> {
     fn discard(&self) {
         let future = self.future.lock().take();
         let _entered = Enter::new(self.life.clone());
-        // A destructor that panics must not keep the others from being dropped.
+        // Catch a panic in a destructor, so that the life's other tasks are still dropped.
         let _ = catch_unwind(AssertUnwindSafe(|| drop(future)));
         if let Some(waker) = self.waker.lock().take() {
             waker.wake();

@@ -23,27 +23,27 @@ pub struct Summary {
     pub simulated: Duration,
     /// Real time.
     pub took: Duration,
-    /// Kills, power cuts, aborts.
+    /// The numbers of kills, power cuts and aborted processes.
     pub crashes: (u64, u64, u64),
-    /// Partitions, flushes, snapshots installed, disks replaced.
+    /// The numbers of partitions, flushes, installed snapshots and replaced disks.
     pub others: (u64, u64, u64, u64),
     /// Crashes in the middle of a snapshot.
     pub snapshot_crashes: u64,
-    /// Crashes near a point of a node's work.
+    /// The number of crashes that were injected near a `Point`, such as a flush or a vote.
     pub near: u64,
     /// Moves, and the crashes in their steps.
     pub moves: MoveCounts,
     /// What happened to replicas of records.
     pub records: RecordCounts,
-    /// Acknowledged requests and samples.
+    /// The number of acknowledged requests, and the number of acknowledged samples.
     pub acked: (u64, u64),
-    /// Reads that were compared, and linearizable ones among them.
+    /// The number of reads that were compared with the model, and how many of them were linearizable.
     pub reads: (u64, u64),
     /// Entries committed.
     pub entries: u64,
     /// Checksums compared.
     pub compared: u64,
-    /// Deletions, series retired, series refused because of a limit.
+    /// The numbers of deletions, of retired series, and of series that a limit refused.
     pub storage: (u64, u64, u64),
     /// Series that ended.
     pub ended: u64,

@@ -73,7 +73,8 @@ impl Default for Catalogue {
     }
 }
 
-/// Returns the name, job and instance of a series. Each pair of values is shared by some series and not by others.
+/// Returns the values of the labels `__name__`, `job` and `instance` of a series. Each value is shared by some series,
+/// so that a matcher selects a subset of them.
 pub fn labels(series: Series) -> (String, String, String) {
     let series = sum_of(series).unwrap_or(series);
     (
@@ -112,7 +113,7 @@ impl Selector {
             })
     }
 
-    /// The matchers as storage has them.
+    /// Returns the matchers in the form that the crate `storage` takes.
     pub fn matchers(&self) -> Vec<Matcher> {
         let matchers = self.matchers.iter().filter_map(|(name, value, equal)| {
             let op = if *equal { MatchOp::Eq } else { MatchOp::Ne };

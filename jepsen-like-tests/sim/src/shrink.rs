@@ -17,7 +17,7 @@ pub struct Shrunk {
 
 struct Search<F> {
     plan: Plan,
-    /// Runs a plan, and returns the violation if the run still breaks the rule.
+    /// Runs a plan, and returns the details of the violation if the run still breaks the same rule.
     fails: F,
     deadline: Instant,
     best: Shrunk,
@@ -51,7 +51,8 @@ pub fn shrink(
 }
 
 impl<F: FnMut(Plan) -> Option<String>> Search<F> {
-    /// Whether a run of `selection` still breaks the rule. If it does, it becomes the best run so far.
+    /// Whether a run of `selection` still breaks the rule. If it does, it becomes the best run so far. After the
+    /// deadline, returns `false` without a run.
     fn fails(&mut self, selection: Selection) -> bool {
         if Instant::now() >= self.deadline {
             return false;

@@ -25,7 +25,7 @@ impl Trace {
         }
     }
 
-    /// Adds a line with the virtual time before it.
+    /// Adds a line, prefixed with the virtual time.
     pub fn add(&mut self, what: std::fmt::Arguments<'_>) {
         self.line.clear();
         let now = NodeRuntime::now();

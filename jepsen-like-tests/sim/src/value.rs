@@ -3,7 +3,7 @@
 use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A sample's value. Two are the same if no bit differs.
+/// A sample's value. Two values are equal only if all their bits are equal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Value {
     /// A number, by its bits.

@@ -3,7 +3,8 @@
 /// Parses a vote request or response. Returns the term, the candidate, and the flag after the vote, which in a response
 /// says whether the vote was granted.
 ///
-/// The format is in `docs/reference/formats.md`: a version byte, then in postcard the term, the candidate and a flag.
+/// The format is in `docs/reference/formats.md`. A version byte is followed by the vote in postcard encoding: the term,
+/// the candidate, and whether the vote is committed.
 pub(crate) fn vote_message(bytes: &[u8]) -> Option<(u64, u64, bool)> {
     let (version, mut rest) = bytes.split_first()?;
     let mut varint = || -> Option<u64> {

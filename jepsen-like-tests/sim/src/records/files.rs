@@ -42,12 +42,12 @@ type Listing = BTreeMap<PathBuf, Option<Vec<u8>>>;
 /// What is known to be durable below a root directory.
 #[derive(Default)]
 pub struct Files {
-    /// The digests of the contents that were synced. They are not keyed by path, so a renamed file stays synced.
+    /// The digests of the file contents that were synced. They are not keyed by path, so a renamed file stays synced.
     contents: BTreeSet<u64>,
     /// What each directory held when it was last synced.
     durable: Listing,
-    /// The files at the moment of a crash inside a call. This copy is needed because destructors change the files
-    /// before the crash is simulated.
+    /// A copy of the files at the moment of a crash during a call to the store. It is needed because destructors change
+    /// the files before the crash is simulated.
     frozen: Option<Listing>,
 }
 
@@ -69,7 +69,7 @@ impl Files {
         Ok(())
     }
 
-    /// Writes below `new` what a crash leaves of the files below `old`.
+    /// Copies the files below `old` that survive a crash to `new`.
     pub fn crash(
         &mut self,
         (old, new): (&Path, &Path),
@@ -96,7 +96,7 @@ impl Files {
 
     fn cut_power(&self, written: &Listing, random: &mut Random) -> Listing {
         let mut left = Listing::new();
-        // A directory sorts before what it holds.
+        // A directory sorts before its entries, so it is already decided whether the parent of a path survives.
         for path in BTreeSet::from_iter(written.keys().chain(self.durable.keys())) {
             let has_parent = path
                 .parent()
@@ -144,8 +144,8 @@ fn list_all(root: &Path, directory: &Path) -> io::Result<Listing> {
 mod tests {
     use super::*;
 
-    /// Returns the contents that different crashes leave of a file that was written with these syncs. `None` means that
-    /// the file is gone.
+    /// Returns the distinct contents that a file can have after a crash, if the paths in `syncs` were synced after it
+    /// was written. `None` means that the file is gone.
     fn outcomes(syncs: &[&str], is_power_cut: bool) -> Vec<Option<String>> {
         let crash = |seed| {
             let dir = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! The records of a run as log lines. They are chosen by a word of their text, and read page by page.
+//! Represents the records of a run as log lines. Reads select lines by a word of their text, and go page by page.
 
 use std::sync::Arc;
 
@@ -32,7 +32,8 @@ fn line(number: u64) -> Line {
     }
 }
 
-/// Returns the number of the record that a line was made from, or 0 if the line has none. No record has the number 0.
+/// Returns the number of the record that a line was made from, or 0 if the line doesn't begin with a number. No record
+/// has the number 0.
 fn number_of(entry: &Entry) -> u64 {
     let first_word = entry.text.split(' ').next();
     first_word.and_then(|word| word.parse().ok()).unwrap_or(0)
@@ -42,7 +43,7 @@ fn filter(choice: &Choice) -> LineFilter {
     choice.filter(|shade| LineFilter::Test(LineField::Text, Test::Contains(WORDS[shade as usize].into())))
 }
 
-/// The lines of all pages.
+/// Reads the matching lines page by page, and returns all of them.
 fn pages(
     store: &Store,
     tenant: &str,

@@ -25,7 +25,8 @@ const EXTENDED_AFTER: u64 = 20;
 /// Like `EXTENDED_AFTER`, but for format level 8.
 const LEVEL_8_AFTER: u64 = 40;
 
-/// Takes one step, or finishes the pending one. It pauses between its stages, so that other leaders can overtake it.
+/// Runs one step of computing span metrics, or finishes the pending step. It pauses between the stages of the step, so
+/// that another leader can run its own step meanwhile.
 pub async fn step(world: Arc<World>, node: Address, group: Group<R>, store: Arc<Store>, mut random: Random) {
     let commit = async |checkpoint| {
         let order = Order::Records(RecordOrder::Checkpoint(checkpoint));

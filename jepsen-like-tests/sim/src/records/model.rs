@@ -25,13 +25,13 @@ struct Row {
     hidden: Option<(u64, &'static str)>,
 }
 
-/// The records and the checkpoint of a group, through all of its log.
+/// The records and the checkpoint that a group has at each index of its log.
 #[derive(Default)]
 pub struct RecordModel {
     rows: Vec<Row>,
     now_ms: i64,
-    /// Recent parts with their times. Unless `deletions_keep_parts` is set, a deletion replaces its tenant's parts with
-    /// `None`, and keeps only their times.
+    /// The recent parts that are remembered for deduplication, with their times. Unless `deletions_keep_parts` is set,
+    /// a deletion replaces its tenant's parts with `None`, and keeps only their times.
     remembered: VecDeque<(Option<Part>, i64)>,
     /// The checkpoints, by the index of the entry that set each.
     checkpoints: BTreeMap<u64, Checkpoint>,
@@ -211,7 +211,7 @@ impl RecordModel {
         }
     }
 
-    /// Checks how many records a replica has after an index, including the copies that reads leave out.
+    /// Checks the number of records that a replica has after `index`, including the duplicates that reads leave out.
     pub fn check_copies(&self, index: u64, got: u64) -> Result<(), Violation> {
         let expected = self.visible(index).count() as u64;
         if got == expected {

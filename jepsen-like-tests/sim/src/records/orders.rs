@@ -22,7 +22,8 @@ pub struct Part {
     numbers: Range<u64>,
     /// How many copies of each record the part has.
     copies: usize,
-    /// The fingerprint of the part's request. A part with the same records but a different `salt` is not a resend.
+    /// The fingerprint of the request that carried the part. A part with the same records but a different `salt` is not
+    /// a resend.
     salt: u64,
 }
 
@@ -35,7 +36,7 @@ impl Part {
     }
 }
 
-/// A [`Command`] as the model knows it.
+/// A [`Command`] in the form that the model uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RecordOrder {
     /// Stores records.

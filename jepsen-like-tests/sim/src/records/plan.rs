@@ -14,7 +14,8 @@ impl Plan {
         let mut plan = Plan::new(seed);
         let r = &mut Random::new(seed).fork("records", 0);
         let last_ms = plan.lasts.as_millis() as u64;
-        // This node is down until the entries that it needs are purged. Then its first snapshot is interrupted.
+        // Keep a node down until the entries that it needs are purged. Then crash it while it receives its first
+        // snapshot.
         let behind = Fault::CrashInSnapshot {
             node: r.between(1, plan.nodes),
             down: millis(r, 1_000, 3_000),

@@ -16,7 +16,7 @@ pub(super) const SHADES: u64 = 5;
 /// The number of distinct timestamps that records have.
 const SLOTS: u64 = 100;
 
-/// How the records of a signal are made from numbers, and read.
+/// How the records of a signal are generated from their numbers, and how they are read back.
 pub trait SimulatedSignal: Debug + Sync {
     /// The signal of the store.
     fn signal(&self) -> &'static Signal;
@@ -24,10 +24,10 @@ pub trait SimulatedSignal: Debug + Sync {
     /// Whether reads return all copies of equal records. Otherwise they return only the first copy.
     fn keeps_equal_records(&self) -> bool;
 
-    /// The records with these numbers.
+    /// Returns a table of the records with these numbers.
     fn table(&self, numbers: &[u64]) -> TableBuilder;
 
-    /// The condition of a deletion.
+    /// Returns the filter for a deletion of the records that `choice` selects.
     fn stored_filter(&self, choice: &Choice) -> StoredFilter;
 
     /// Returns the records that were stored by the entries after `entries.0`, up to and including `entries.1`.
@@ -36,7 +36,7 @@ pub trait SimulatedSignal: Debug + Sync {
     /// Returns the value by which a search result identifies the record with this number.
     fn found_as(&self, number: u64) -> u64;
 
-    /// Searches a store.
+    /// Searches a store for the records that `choice` selects, and returns their `found_as` values.
     fn search(&self, store: &Store, choice: &Choice) -> Result<Vec<u64>>;
 }
 
@@ -61,8 +61,8 @@ pub(super) fn time_ns_of(number: u64) -> u64 {
     2 * (number % SLOTS) + 1
 }
 
-/// Returns a record's shade, which is the value that a `Choice` filters on. Some records have none, and only a negated
-/// choice selects them.
+/// Returns a record's shade, an arbitrary attribute that a `Choice` filters on. Some records have no shade, and only a
+/// negated `Choice` selects them.
 pub(super) fn shade_of(number: u64) -> Option<u64> {
     (!number.is_multiple_of(7)).then_some(number % SHADES)
 }

@@ -87,8 +87,8 @@ impl Observer for Watched {
     }
 
     fn installed(&self, position: LogPosition) -> io::Result<()> {
-        // Tell the simulated disk about the installation. It is the only write of the storage layer that has to be
-        // durable without the help of the log.
+        // Notify the simulated disk of the installation. It is the only write of the storage layer that is synced by
+        // the storage layer itself, and not by a later sync of the log.
         self.disk.note_ingested();
         if !self.disk.has_journal() {
             self.disk.note_synced()?;

@@ -51,13 +51,13 @@ pub struct Counts {
     pub partitions: u64,
     /// Flushes that became visible.
     pub flushes: u64,
-    /// Purges asked for.
+    /// The number of purges that were requested.
     pub purges: u64,
     /// Snapshots installed.
     pub snapshots: u64,
     /// Processes that crashed while they received a snapshot.
     pub snapshot_crashes: u64,
-    /// Processes that crashed near a point of their work.
+    /// The number of crashes that were injected near a `Point`, such as a flush or a vote.
     pub near: u64,
     /// Disks replaced.
     pub wipes: u64,
@@ -88,7 +88,7 @@ pub struct NodeState {
     pub disk: Arc<Disk>,
     /// The node's replica of the group.
     pub replica: ReplicaId,
-    /// Whether the node has that replica.
+    /// Whether that replica is a member of the group, is being erased, or doesn't exist.
     pub tenure: Tenure,
     /// How far the node's clock is off.
     pub clock_offset_ms: i64,
@@ -198,7 +198,8 @@ impl World {
         drop(self.life.spawn(task));
     }
 
-    /// Locks the observer. Don't hold the guard across anything that may lock it too.
+    /// Locks the observer. Don't hold the guard while calling code that may lock the observer too, such as `trace` or
+    /// `violate`.
     pub fn observer(&self) -> MutexGuard<'_, Observer> {
         self.observer.lock()
     }
@@ -208,7 +209,7 @@ impl World {
         self.meta.lock()
     }
 
-    /// Adds a line to the trace.
+    /// Adds a line to the trace. Also ends the run if the observer has recorded a violation.
     pub fn trace(&self, what: std::fmt::Arguments<'_>) {
         self.trace.lock().add(what);
         if self.observer.lock().violation().is_some() {
@@ -216,7 +217,7 @@ impl World {
         }
     }
 
-    /// The trace itself.
+    /// Locks the trace.
     pub fn trace_of(&self) -> MutexGuard<'_, Trace> {
         self.trace.lock()
     }
@@ -275,7 +276,7 @@ impl World {
         )
     }
 
-    /// What runs on a node, once it is up.
+    /// Returns the running process of a node, or `None` while the node is down or starting.
     pub fn running(&self, node: Address) -> Option<Running> {
         self.with_node(node, |state| match &state.process {
             Process::Up(running) => Some((**running).clone()),
@@ -283,7 +284,7 @@ impl World {
         })
     }
 
-    /// The life of a node's process, also while it starts.
+    /// Returns the life of a node's process, even while the process is starting. Returns `None` while the node is down.
     pub fn life_of(&self, node: Address) -> Option<Arc<Life>> {
         self.with_node(node, |state| match &state.process {
             Process::Up(running) => Some(running.life.clone()),
@@ -292,7 +293,7 @@ impl World {
         })
     }
 
-    /// The node that leads with the highest term, as far as the nodes know.
+    /// Returns the node with the highest term among the nodes that consider themselves the leader.
     pub fn leader(&self) -> Option<Address> {
         let leading = self.nodes().into_iter().filter_map(|node| {
             let status = self.running(node)?.group.status();
@@ -335,7 +336,8 @@ impl World {
         self.closing.store(true, SeqCst);
     }
 
-    /// Starts a node that is down, and waits until it is up or has died again.
+    /// Starts a node, and waits until it is up or has died again. Does nothing if the node isn't down or has no
+    /// replica.
     pub async fn start(self: &Arc<Self>, node: Address) {
         let world = self.clone();
         let started = self.with_node(node, |state| {
@@ -409,8 +411,8 @@ impl World {
         self.with_node(node, |state| state.db = Some(db));
     }
 
-    /// Handles the end of a node's process. It decides which data survives on the disk before any destructor of the
-    /// process runs.
+    /// Handles the end of a node's process. It runs before any destructor of the process, and decides which data
+    /// survives on the disk.
     fn died(self: &Arc<Self>, node: Address, death: Death) -> Box<dyn Any + Send> {
         let (process, db, disk, down, may_abort) = self.with_node(node, |state| {
             let process = std::mem::replace(&mut state.process, Process::Down);

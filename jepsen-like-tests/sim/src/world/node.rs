@@ -57,7 +57,7 @@ pub enum Held {
 }
 
 impl Held {
-    /// The store, if it is one of records.
+    /// Returns the record store, or `None` for a shard.
     pub fn records(self) -> Option<Arc<Store>> {
         match self {
             Held::Shard(_) => None,
@@ -249,7 +249,7 @@ pub async fn erase(
     Ok(())
 }
 
-/// Compares what a replica holds with what it must hold at its position.
+/// Compares a shard's contents with what the model expects at the shard's applied index.
 pub fn check_recovered(world: &World, node: Address, shard: &Shard, what: &str) {
     let index = shard.applied().map(|position| position.index);
     let read = scan(world, shard).and_then(|all| Ok((all, Extras::of(shard, &world.catalogue)?)));
