@@ -1,6 +1,6 @@
 //! Senders that behave like a Prometheus that writes to one node: they send one batch at a time, retry it after a 5xx
-//! or a lost connection, and drop it after a 4xx. Each queries its node after each batch. What they send is recorded in
-//! the history and checked with it.
+//! or a lost connection, and drop it after a 4xx. Each sender queries its node after each batch. Their writes are
+//! recorded in the history, so the checkers verify them too.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -50,7 +50,7 @@ pub struct Seen {
     pub acknowledged: u64,
     /// Queries that were answered.
     pub answered: u64,
-    /// Everything that was refused.
+    /// The writes and queries that got an error status.
     pub refused: Vec<Refusal>,
     /// The longest time from a batch's first attempt to its acknowledgement.
     pub longest: Duration,
@@ -77,7 +77,7 @@ impl Agents {
         Agents { stop, threads }
     }
 
-    /// Stops the senders, once each has delivered the batch that it had begun to send.
+    /// Stops the senders, and returns what each has seen. A sender first finishes the batch that it has begun to send.
     pub fn stop(self) -> Result<Vec<Seen>> {
         self.stop.store(true, Ordering::Relaxed);
         let ended = self.threads.into_iter().map(JoinHandle::join);
@@ -116,7 +116,7 @@ fn run(node: &Node, stop: &AtomicBool, recorder: &Recorder) -> Result<Seen> {
     Ok(seen)
 }
 
-/// Sends a batch until it is accepted or refused permanently.
+/// Sends a batch until it is accepted or refused permanently. Fails if that takes longer than `WAIT_LIMIT`.
 fn deliver(http: &Http, batch: Batch, recorder: &Recorder, seen: &mut Seen) -> Result<()> {
     let body = remote_write::encode(remote_series_of(batch))?;
     let note = |stage: Stage, error: Option<String>| {

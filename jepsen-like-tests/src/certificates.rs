@@ -1,4 +1,4 @@
-//! Certificates for a cluster, and how its clients log in.
+//! Creates the certificates of a test cluster, and loads the client certificates with which tests connect to it.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -22,7 +22,7 @@ pub fn make(program: &Path, words: &[&str], out: &Path) -> Result<()> {
     Ok(())
 }
 
-/// A client's folder, as [`make`] writes it.
+/// The TLS credentials of a client, from a folder that [`make`] has written.
 #[derive(Debug, Clone)]
 pub struct Login {
     folder: PathBuf,

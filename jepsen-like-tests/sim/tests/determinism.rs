@@ -1,4 +1,4 @@
-//! A seed is all that decides a run.
+//! Tests that a run depends only on its seed.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ fn two_runs_of_a_seed_are_identical_to_the_byte() {
         }
         assert_eq!(trace, again, "seed {seed}");
         assert!(trace.lines().count() > 100, "seed {seed} did next to nothing");
-        // Every poll, wake, timer and random number of the executor.
+        // Also compare every poll, wake, timer and random number of the executor.
         for (number, (line, other)) in first.schedule.iter().zip(&second.schedule).enumerate() {
             assert_eq!(line, other, "seed {seed}, event {number} of the executor");
         }

@@ -29,14 +29,14 @@ use quorate_storage::{
 use rocksdb::{ColumnFamilyDescriptor, DBWithThreadMode, MultiThreaded, Options};
 
 const CHILD: &str = "disk_errors::child_node_at_work";
-/// The ids of the replicas. `FROM` flushes and compacts, and the other replica installs a snapshot of `FROM`.
+/// The ids of the two replicas. `FROM` flushes and compacts, and `TO` installs a snapshot of `FROM`.
 const FROM: u64 = 1;
 const TO: u64 = 2;
 const ENTRIES: u64 = 9;
 /// The size of a journal segment. Each append fills one.
 const SEGMENT_BYTES: u64 = 200;
 const BASE_MS: i64 = 1_700_000_000_000;
-/// Offsets of the fields in the shim's control file.
+/// Offsets of the fields in the control file of the shim, which is the preloaded `faults.c`.
 const DEVICE_AT: u64 = 88;
 const FAIL_AT: u64 = 104;
 const CALLS_AT: u64 = 176;
@@ -79,7 +79,7 @@ impl Node {
         })
     }
 
-    /// A replica, with its log replayed.
+    /// Opens a replica and replays its log.
     fn replica(&self, replica: u64) -> anyhow::Result<Arc<Shard>> {
         let shard = self.store.open_shard(1, replica)?;
         let from = shard.durable().position.map_or(1, |durable| durable.index + 1);
@@ -90,7 +90,7 @@ impl Node {
     }
 
     fn write(&self, ops: &[DeviceOp]) {
-        // The log's writer aborts too, because nothing can be trusted after a failed write.
+        // Abort, as the production log writer does, because nothing can be trusted after a failed write.
         if let Err(error) = self.device.write(ops, true) {
             println!("a write failed: {error}");
             std::process::abort();
@@ -116,7 +116,7 @@ impl Node {
         let flushed = shard
             .begin_flush()
             .and_then(|pending| pending.map_or(Ok(()), |pending| self.commit(shard, pending)));
-        // These are the steps of `node/samples/replica/src/flush.rs`.
+        // Abort after a failed flush, as `node/samples/replica/src/flush.rs` does.
         if let Err(error) = flushed {
             println!("a flush failed: {error}");
             std::process::abort();
@@ -240,7 +240,8 @@ impl Bench {
         }
     }
 
-    /// Runs a node with one failing call. Returns its output and the number of calls.
+    /// Runs a node whose disk call number `fail_at` fails with the errno `error`. Returns the node's data directory,
+    /// its output and the number of its disk calls.
     fn run(&self, name: &str, fail_at: u64, error: u64) -> (PathBuf, Output, u64) {
         let dir = self.dir.path().join(name);
         copy(&self.dir.path().join("before"), &dir).unwrap();
@@ -268,7 +269,8 @@ impl Bench {
         (dir, output, u64::from_ne_bytes(calls))
     }
 
-    /// Starts a node after its fault, and looks for everything it had acknowledged.
+    /// Reopens a node's data after its fault, and checks that it has everything that the node had acknowledged. `said`
+    /// is the node's output.
     fn check(&self, dir: &Path, said: &str) -> anyhow::Result<()> {
         let node = Node::open(dir)?;
         let acknowledged = said.lines().filter_map(|line| line.strip_prefix("acknowledged "));

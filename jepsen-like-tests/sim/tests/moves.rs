@@ -1,4 +1,5 @@
-//! Each party of a move crashes in each step, one at a time. The seeds combine these crashes with other faults.
+//! Crashes each party of a move in each step of the move, one combination per run. The runs of ordinary seeds combine
+//! such crashes with other faults.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +49,8 @@ fn a_move_ends_whoever_crashes_in_whichever_step() {
                 (MoveStep::Revert, _) => crashes.push(crash(MoveStep::Promote, Party::Target, 4_000)),
                 _ => {}
             }
-            // A short step may be over before the crash, depending on the seed. Such runs are checked too.
+            // Try several seeds, because a short step may be over before the crash happens. The runs that miss the step
+            // are checked too.
             let has_hit_step = seeds.by_ref().take(20).any(|seed| {
                 let outcome = run(plan(seed, crashes.clone()), &catalogue, RunOptions::default()).unwrap();
                 let moves = outcome.counts.moves;

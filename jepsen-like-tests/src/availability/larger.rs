@@ -13,7 +13,8 @@ use crate::testbed::Wire;
 
 /// The nodes of the smaller site. Some groups have their majority in this site, and others don't.
 const SMALL_SITE: [u64; 2] = [1, 2];
-/// The round trips between the sites. The first is within what elections support, and the second is beyond it.
+/// The round trips between the sites. The first is within the maximum that the default election timeouts support, and
+/// the second is beyond it.
 const SITE_ROUND_TRIPS_MS: [u64; 2] = [100, 400];
 
 /// Measures a cluster of `nodes` nodes with three replicas of each group. Besides the fixed faults, it gets `cuts`

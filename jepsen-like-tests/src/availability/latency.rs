@@ -127,7 +127,7 @@ fn figure(name: String, value: f64, max: f64) -> Figure {
     Figure { name, value, max }
 }
 
-/// The span of the history that begins after `delay`.
+/// Returns the time range of the history that begins `delay` from now and lasts for `length`, in microseconds.
 fn span_after(context: &FaultContext<'_>, delay: Duration, length: Duration) -> Range<u64> {
     let start_us = context.recorder.now_us() + delay.as_micros() as u64;
     start_us..start_us + length.as_micros() as u64

@@ -31,8 +31,8 @@ use crate::testbed::{Testbed, TestbedOptions, Wire};
 use crate::workload::services::{Brokers, Services};
 use crate::{nemesis, readback, workload};
 
-/// The shortest duration of a fault that is worth checking. It leaves enough time to detect that a request hangs, if
-/// the request is sent up to two seconds after the recovery period.
+/// The shortest duration of a fault that is worth checking. A request that is sent up to two seconds after `RECOVERY`
+/// has ended still has the whole `MAX_DELAY` within the fault, so a hang is detected.
 pub const MIN_HOLD: Duration = RECOVERY
     .saturating_add(MAX_DELAY)
     .saturating_add(Duration::from_secs(2));
@@ -46,7 +46,7 @@ pub struct Options {
     pub binary: PathBuf,
     /// The seed of all random choices.
     pub seed: u64,
-    /// The load beside the probes, in samples per second.
+    /// The rate of the background load that runs in addition to the probes, in samples per second.
     pub rate: u64,
     /// Whether the cluster consumes from Kafka, whose mock needs packages from PyPI.
     pub kafka: bool,
@@ -65,7 +65,7 @@ pub struct Figure {
     pub max: f64,
 }
 
-/// The result of one cluster.
+/// The result of the measurement of one cluster.
 #[derive(Debug)]
 pub struct Report {
     /// What the checker of availability found.
@@ -160,7 +160,7 @@ struct Shape {
     /// The number of voters of each group.
     replicas: usize,
     network: Wire,
-    /// Whether nodes know each other by names.
+    /// Whether nodes address each other by DNS names instead of IP addresses.
     has_names: bool,
 }
 

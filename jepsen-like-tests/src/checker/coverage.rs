@@ -22,7 +22,8 @@ pub fn fired(history: &[Operation]) -> BTreeMap<FaultKind, u64> {
     fired
 }
 
-/// Checks the plan of a history, if it has one, and its crashes.
+/// Reports each process that crashed by itself. If the history has a plan, also checks that every planned kind of fault
+/// was injected and healed, and that something was written and read.
 pub fn check_coverage(history: &[Operation]) -> Vec<Violation> {
     let mut violations = Vec::new();
     let mut wished: Option<BTreeSet<FaultKind>> = None;

@@ -1,5 +1,5 @@
-//! The model of which samples a read must see, and which it may see. It is derived from what clients knew and from log
-//! indexes.
+//! The model of which samples a read must see, and which it may see. It is derived from the responses that clients got,
+//! and from log indexes.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -29,8 +29,8 @@ pub(super) enum Why {
     Level,
 }
 
-/// The samples that reads have returned although no client knew that their batch was stored. Maps each series and
-/// timestamp to the sample's bits and the earliest time at which it was returned.
+/// The samples that reads have returned before their batch was acknowledged, and the returned samples of writers that
+/// overwrite. Maps each series and timestamp to the sample's bits and the earliest time at which it was returned.
 pub(super) type Seen = HashMap<(SeriesId, i64), (u64, u64)>;
 
 /// Everything that the checker knows apart from the read that it checks.
@@ -149,7 +149,8 @@ pub(super) struct View<'r> {
     shards: &'r [ShardRead],
     /// The series' shard, if it is known and was read.
     own: Option<u32>,
-    /// The read must see everything that was acknowledged before this time.
+    /// The read must see everything that was acknowledged before this time. `None` means that the read gives no such
+    /// guarantee.
     promised_us: Option<u64>,
 }
 

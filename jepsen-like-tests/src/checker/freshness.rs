@@ -54,21 +54,23 @@ pub fn check_indexes(history: &[Operation]) -> Vec<Violation> {
     violations
 }
 
-/// Returns the time before which all acknowledged writes must be visible to a read that is not linearizable.
+/// Returns the time before which all acknowledged writes must be visible to a read that is not linearizable. It follows
+/// from the staleness bound of a `bounded` read, or from the staleness that the server reports. Returns `None` if
+/// neither gives a guarantee.
 pub(super) fn promised_us(read: &Read, shard: &ShardRead) -> Option<u64> {
     let by_bound = match read.level {
         Level::Bounded => read.began_us.checked_sub(BOUND_US),
         _ => None,
     };
-    // The server states the age in whole milliseconds, rounded down.
+    // Add a millisecond, because the server reports the staleness in whole milliseconds, rounded down.
     let stated_us = shard
         .staleness_ms
         .map(|ms| ms.saturating_add(1).saturating_mul(1_000));
     by_bound.max(stated_us.and_then(|age_us| read.began_us.checked_sub(age_us)))
 }
 
-/// The periods in which a node's clock ran at a different rate. Ages that the node measures then can't be compared with
-/// this process's clock.
+/// The periods in which a node's clock ran faster or slower than real time. The staleness that the node measures then
+/// can't be compared with this process's clock.
 #[derive(Debug, Default)]
 pub(super) struct Drifts(Vec<(Vec<u64>, u64, u64)>);
 

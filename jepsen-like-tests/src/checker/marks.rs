@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use crate::history::{Action, Operation, Receipt, Stage};
 
-/// High-water marks of shards over time. Marks are raised in the order of time.
+/// High-water marks over time, keyed by shard or by another id. The calls of `raise` must be in chronological order.
 #[derive(Debug, Default)]
 pub(super) struct Marks<T>(BTreeMap<u32, Vec<(u64, T)>>);
 
 impl<T: Copy + Ord> Marks<T> {
-    /// Raises a shard's mark at this time, if it is higher.
+    /// Raises a shard's mark to `mark` at this time, unless it is already that high.
     pub(super) fn raise(&mut self, shard: u32, time_us: u64, mark: T) {
         let marks = self.0.entry(shard).or_default();
         if marks.last().is_none_or(|(_, highest)| *highest < mark) {

@@ -51,7 +51,8 @@ impl Span {
 pub struct Allowance {
     /// Writes that Raft can't protect. They may be lost, provided that a node reports the loss.
     pub if_reported: Option<Span>,
-    /// Writes that left no trace on any disk, so that no node can notice their loss.
+    /// Writes that may be lost without a report, because they left no trace on any disk and so no node can notice their
+    /// loss.
     pub unknowable: Option<Span>,
     /// Whether a node has to report the mistake even if no sample is missing.
     pub needs_report: bool,
@@ -78,9 +79,9 @@ pub enum Breach {
         /// The sample.
         entry: Entry,
     },
-    /// An acknowledged sample is gone although a majority kept it.
+    /// An acknowledged sample is gone, although the mistake didn't destroy the majority that stored it.
     Lost(Entry),
-    /// An acknowledged sample is gone with its majority, and no node says so.
+    /// An acknowledged sample was lost together with the majority that stored it, and no node reports the loss.
     SilentLoss(Entry),
     /// No node reports a mistake that needs a report.
     Unnoticed,
@@ -230,7 +231,8 @@ mod tests {
     use super::*;
     use crate::values::Batch;
 
-    /// The image is taken after the first batch, and restored after the second.
+    /// The times at which a disk image is taken, which is after the first batch, and restored, which is after the
+    /// second batch.
     const IMAGE_US: u64 = 2_500;
     const RESTORED_US: u64 = 4_500;
 

@@ -2,8 +2,8 @@
 //! its own file, whose tests have a history that the rule must accept and one that it must reject.
 //!
 //! A rule may only report behaviour that no correct cluster can show. A write with an unknown outcome may be stored in
-//! full, in part, late or not at all. The clocks of nodes are never compared with the times in a history, which come
-//! from one monotonic clock.
+//! full, in part, late or not at all. The times in a history come from one monotonic clock, and are never compared with
+//! the clocks of nodes.
 
 mod availability;
 mod coverage;

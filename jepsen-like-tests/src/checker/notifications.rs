@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Violation;
 
-/// The receiver may read a request up to this long after the node that sent it was killed.
+/// The maximum time from the kill of a node until the receiver reads a request that the node had already sent.
 const READ_LATER_MS: i64 = 2_000;
 
 /// The beginning or the end of an alert.

@@ -1,5 +1,5 @@
-//! Checks that linearizable reads have one order. Each must show at least as much as any response that ended before it
-//! began, from any node and at any read level (RDS-6).
+//! Checks that linearizable reads never go back in time. Each must reflect all writes that were visible to any read
+//! that ended before it began, on any node and at any read level (RDS-6).
 //!
 //! All times come from the monotonic clock of the process that sends the reads.
 
@@ -97,7 +97,7 @@ mod tests {
         let mut script = Script::default();
         read_at(&mut script, Level::Local, 7, 9);
         read_at(&mut script, Level::Linearizable, 9, 9);
-        // Local and bounded reads promise no more than their level.
+        // Local and bounded reads may see less than an earlier read.
         read_at(&mut script, Level::Local, 3, 4);
         read_at(&mut script, Level::Bounded, 3, 4);
         read_at(&mut script, Level::Linearizable, 10, 12);

@@ -1,4 +1,5 @@
-//! Checks that writes, and queries of locally stored time ranges, keep working while the store is unavailable.
+//! Checks that writes, and queries of locally stored time ranges, keep working while the store of backups and the
+//! archive is unavailable.
 //!
 //! A single request may time out on a busy machine. So a failed request is a violation only if its error names the
 //! store. A stalled service is a violation only if it acknowledges nothing for the longest time that a request may

@@ -1,5 +1,6 @@
-//! Checks that each series has one owner in a ring epoch. A history reveals owners through batches of a single series,
-//! and through reads that touched only one shard. In the end, the shards together must hold each series once.
+//! Checks that each series belongs to only one shard in a ring epoch. A history reveals the shard of a series through
+//! batches of a single series, and through reads that touched only one shard. In the end, the shards together must hold
+//! each series once.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -96,7 +97,8 @@ fn check_splits(history: &[Operation]) -> Vec<Violation> {
         let mut shards: Vec<u32> = receipts.iter().map(|receipt| receipt.shard).collect();
         shards.sort_unstable();
         shards.dedup();
-        // A writer with churn has different series in each life, so the first series is part of the key.
+        // A writer with churn replaces its series from time to time, so the first series of the batch is part of the
+        // key.
         let series = batch.first_series();
         let (number, known) = splits
             .entry((batch.writer, epoch, series))

@@ -37,7 +37,7 @@ pub fn check_replicas(history: &[Operation]) -> Vec<Violation> {
             });
         }
     }
-    // Any one replica of each shard makes up a full copy of all data.
+    // Pick one replica of each shard. Together they hold one full copy of all data.
     let mut copy: BTreeMap<u32, &GroupSum> = BTreeMap::new();
     let all = newest.values().copied().flatten();
     for sum in all.filter(|sum| !Signal::all_groups().contains(&sum.shard)) {
@@ -62,7 +62,8 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
     let mut kept = None;
     let mut of_spans = (0, 0);
     let mut of_services = (0, 0);
-    // The last node's result stands for all, because the others are compared with the same samples.
+    // Use only the result of the node that was read last. Other checks compare the results of all nodes with the same
+    // expected samples.
     for operation in history {
         match &operation.action {
             Action::Found(found) => {
@@ -98,8 +99,9 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
     }
     let held_series: u64 = copy.values().map(|sum| sum.series).sum();
     let held_samples: u64 = copy.values().map(|sum| sum.samples).sum();
-    // A shard counts a series again each time that the series ends and comes back. It comes back with at least one
-    // sample, so the samples bound the number of returns.
+    // Allow the shards to count more series than reads return. A shard counts a series again each time that the series
+    // ends and comes back. It comes back with at least one sample, so the samples bound how often that can have
+    // happened.
     let max_series = series + kept.map_or(0, |kept| kept.possible_returns());
     (!(series..=max_series).contains(&held_series) || held_samples != samples).then(|| Violation::Owner {
         detail: format!(

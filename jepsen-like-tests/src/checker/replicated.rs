@@ -35,7 +35,7 @@ pub struct Survey {
 pub struct Comeback {
     /// The id of the removed node.
     pub node: u64,
-    /// What happened instead, if the node wasn't refused.
+    /// `None` if the node was refused as it should be, and otherwise what happened instead.
     pub failure: Option<String>,
 }
 

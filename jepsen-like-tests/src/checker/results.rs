@@ -12,7 +12,7 @@ use crate::history::{
 };
 use crate::values::{Entry, Kind, SeriesId};
 
-/// Samples that some read returned although no client knew that they were stored. They must remain stored.
+/// Samples that some read has returned although their batch wasn't acknowledged yet. They must remain stored.
 #[derive(Debug, Default)]
 pub struct SeenSamples(Vec<Entry>);
 
@@ -56,8 +56,8 @@ pub fn check_results(
     (violations, SeenSamples(seen))
 }
 
-/// Collects the samples of batches that weren't acknowledged yet when a read returned them. A value that was returned
-/// once must never change.
+/// Collects the samples that raw reads returned before their batch was acknowledged, and all returned samples of
+/// writers that overwrite. Reports a violation if a later read returns a different value for such a sample.
 fn collect_seen(history: &[Operation], outcomes: &Outcomes, violations: &mut Vec<Violation>) -> Seen {
     let mut seen = Seen::new();
     for operation in history {
@@ -107,7 +107,7 @@ fn entry(series: SeriesId, timestamp_ms: i64, bits: u64) -> Entry {
     }
 }
 
-/// The batch that wrote these bits.
+/// Returns the batch that wrote these bits to the series at this timestamp, if any.
 pub(super) fn find(
     outcomes: &Outcomes,
     series: SeriesId,

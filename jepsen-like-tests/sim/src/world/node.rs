@@ -383,9 +383,9 @@ async fn merge(
 
 /// A node's response to a write.
 pub enum WriteResponse {
-    /// The command was committed. Has its position, the command and the reply.
+    /// The command was committed. The fields are its log position, its bytes and the reply.
     Done(LogPosition, Bytes, Bytes),
-    /// The node isn't the leader, and proposed nothing. Has the leader's replica, if that is known.
+    /// The node isn't the leader, and proposed nothing. The field is the leader's replica, if that is known.
     NotLeader(Option<ReplicaId>),
     /// Nothing was proposed.
     Refused,
@@ -425,16 +425,17 @@ pub async fn write(
 pub struct Query {
     /// The series.
     pub selector: Selector,
-    /// Inclusive window.
+    /// The time range, including both ends.
     pub window: (i64, i64),
     /// Whether to ask the leader for the read index first.
     pub linearizable: bool,
-    /// The records, in a group of records.
+    /// The records to search for, if the group is a record group.
     pub choice: Option<Choice>,
 }
 
-/// Returns the index that the replica has applied and the samples that it reads, or `None` if the read index isn't
-/// available in time. A store of records has no samples, so it is searched instead, and the result is checked here.
+/// Returns the index that the replica has applied and the samples that it reads. Returns `None` if a linearizable read
+/// can't get or apply its read index in time. A record store has no samples, so it is searched instead, and the result
+/// is checked here.
 pub async fn read(
     world: Arc<World>,
     node: Address,

@@ -1,4 +1,5 @@
-//! A node's replica of records: production's state machine with the observer around it, its flushes and compactions.
+//! A node's replica of a record group: its flushes and compactions, and a wrapper around the production state machine
+//! that reports to the observer.
 
 use std::cell::RefCell;
 use std::io;
@@ -34,7 +35,8 @@ pub fn open(signal: &dyn SimulatedSignal, dir: &Path) -> Result<Arc<Store>, Stor
         ..Options::default()
     };
     let store = Store::open(signal.signal(), dir, options)?;
-    // Turn the writing of strings off at some restarts, so that a store has row groups of both formats.
+    // At some restarts, turn off the row group format with dictionaries of strings, so that a store has row groups of
+    // both formats.
     store.set_writes_strings(applied(&store) % 3 != 1);
     Ok(store)
 }
@@ -114,8 +116,8 @@ pub fn flush(world: &World, node: Address, store: &Store) -> Result<Option<u64>,
 
 /// Takes a step of compaction from time to time, until the process ends.
 pub async fn compactions(world: Weak<World>, node: Address, store: Arc<Store>, mut random: Random) {
-    // Some nodes compact rarely. So their deletions stay pending, and a snapshot that they resend still has the same
-    // files.
+    // Let some nodes compact rarely. Their deletions then stay pending, and a snapshot that they resend still has the
+    // same files.
     let max_pause_ms = *random.pick(&[500, 4_000]);
     loop {
         R::sleep(Duration::from_millis(random.between(10, max_pause_ms))).await;

@@ -46,7 +46,7 @@ impl Bench {
     /// Crashes the disk, and returns the number of entries that survive.
     fn entries_after(&self, mounted: Mounted, device: Arc<FaultyDevice>, survival: Survival) -> usize {
         self.disk.crash(&mounted.db, survival).unwrap();
-        // What the dying process still writes is lost.
+        // Erase the log through the crashed process's device. Writes after the crash must have no effect.
         device.write(&[DeviceOp::Erase(LOG)], true).unwrap();
         drop((mounted, device));
         self.disk.forget_old().unwrap();

@@ -1,4 +1,4 @@
-//! The simulation itself: its disks, its processes, its rules.
+//! Tests of the simulation itself: its disks, its processes and the rules of its observer.
 
 mod disk;
 mod retention;

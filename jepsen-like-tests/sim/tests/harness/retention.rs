@@ -67,7 +67,8 @@ fn applied(orders: &[(i64, Order)]) -> Observer {
     observer
 }
 
-/// The outcome in which everything is stored, except for the series from [`REFUSED`] on.
+/// Returns the outcome of a part in which every sample is stored, except those of series numbered [`REFUSED`] or
+/// higher.
 fn outcome(part: &Part) -> PartOutcome {
     let refused = part.series.iter().filter(|series| **series >= REFUSED).count() as u64;
     let ids = (1..).zip(&part.series);

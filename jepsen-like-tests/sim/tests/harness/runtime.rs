@@ -1,4 +1,4 @@
-//! Every task belongs to a process, and ends with it.
+//! Tests that every task belongs to a simulated process, and ends when that process ends.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -165,7 +165,7 @@ fn tasks_woken_together_run_in_an_order_of_the_seed() {
     for seed in 0..5 {
         let first = order_of_waiters(seed);
         assert_eq!(first.len(), 8);
-        // tokio's own order differs from run to run.
+        // Repeat the run, because tokio's own order of waking differs from run to run and must not affect the result.
         for _ in 0..5 {
             assert_eq!(order_of_waiters(seed), first);
         }

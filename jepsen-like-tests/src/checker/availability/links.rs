@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::history::{Impairment, Latency, Link, ResolverFault};
 
-/// The max round trip that the default settings support.
+/// The maximum round trip that the default settings support.
 const MAX_ROUND_TRIP_MS: u64 = 200;
 /// The highest packet loss at which a link still counts as working.
 const MAX_LOSS_PERCENT: u32 = 1;
@@ -27,7 +27,7 @@ impl Links<'_> {
         both.iter().map(|one| one.delay_ms + one.jitter_ms).sum()
     }
 
-    /// The longest round trip from a node, or between any two nodes.
+    /// Returns the longest round trip between `node` and another node, or between any two nodes if `node` is `None`.
     pub(super) fn max_round_trip_ms(self, node: Option<u64>) -> u64 {
         let round_trip = |impairment: &Impairment| match impairment {
             Impairment::Slow(link, _) if node.is_none_or(|node| link.touches(node)) => {
@@ -48,7 +48,8 @@ impl Links<'_> {
             Impairment::Refused(other) | Impairment::Closed(other) => *other == link,
             Impairment::Slow(other, latency) => is_pair(other) && latency.loss_percent > MAX_LOSS_PERCENT,
             Impairment::Narrow(node, _) | Impairment::Down(node) => link.touches(*node),
-            // If a look-up gets no answer in time, the node uses the last address that it knew.
+            // Only wrong answers break a link. If a look-up gets no answer in time, the node uses the last address that
+            // it knew.
             Impairment::Resolver(node, fault) => *node == link.from && *fault == ResolverFault::Wrong,
             Impairment::NoDiscovery(_) | Impairment::NoKafka(_) | Impairment::NoClients(_) => false,
         };
@@ -120,7 +121,8 @@ impl Links<'_> {
         })
     }
 
-    /// Whether every node that runs reaches the targets and the receiver.
+    /// Whether no node is cut off from the network of the clients, which also has the scrape targets and the receiver
+    /// of notifications.
     pub(super) fn all_reach_clients(self) -> bool {
         let is_cut_off = |impairment: &Impairment| matches!(impairment, Impairment::NoClients(_));
         !self.0.iter().any(is_cut_off)

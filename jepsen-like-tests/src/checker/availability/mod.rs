@@ -5,10 +5,10 @@
 //! * Work that one node can't do goes to a node that can.
 //! * A node that serves requests over working connections reports itself as ready.
 //!
-//! The history is divided into *periods* in which no fault begins or ends. Only periods with a known state of the links
-//! are checked, beginning [`RECOVERY`] after their start. A request that hangs counts as failed even if it succeeds
-//! once the fault is healed. If a bound is missed while other work starves the nodes of CPU, the run is void instead of
-//! failed.
+//! The history is divided into *periods* in which no fault begins or ends. A period is checked only if the state of its
+//! links is known, and its first [`RECOVERY`] is skipped. A request that hangs counts as failed even if it succeeds
+//! once the fault is healed. If a time bound is missed while other work starves the nodes of CPU, the run is reported
+//! as void (inconclusive) instead of failed.
 
 mod links;
 #[cfg(test)]
@@ -30,7 +30,7 @@ pub const RECOVERY: Duration = Duration::from_secs(10);
 pub const MAX_DELAY: Duration = Duration::from_secs(5);
 /// The default of `write.request_timeout`. No request may take longer, however slow the links are.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// The round trips that are allowed on top of [`MAX_DELAY`].
+/// The number of network round trips that a request or a task may take in addition to [`MAX_DELAY`].
 const ROUND_TRIPS: u64 = 4;
 /// How many times faster than real time a task has to work off the backlog from the recovery period.
 const CATCH_UP_SPEED: u64 = 2;
@@ -205,7 +205,7 @@ impl<'a> Observed<'a> {
         found.unwrap_or_default()
     }
 
-    /// Whether the last response before this time was "ready".
+    /// Whether the node's last response at `/-/ready` before this time said that it was ready.
     fn was_ready(&self, node: u64, time_us: u64) -> bool {
         let last = self.polls_in(node, &(0..time_us)).last();
         last.is_some_and(|poll| poll.error.is_none())
@@ -245,8 +245,8 @@ impl Check<'_> {
             }
             violations.extend(self.serves_if_ready(node, Service::Write));
             violations.extend(self.serves_if_ready(node, Service::Query));
-            // Readiness only covers the shards. So these services are required only if every group has a connected
-            // majority.
+            // Readiness only covers the shards, and these services use other groups. So they are required to work only
+            // if every group has a connected majority.
             for service in [Service::Spans, Service::Lines, Service::Command] {
                 violations.extend(majority.and_then(|_| self.serves_if_ready(node, service)));
             }
@@ -313,8 +313,8 @@ impl Check<'_> {
             seconds(end - start),
             request.error.unwrap_or("success")
         );
-        // Check the `max_us` before the breach for CPU starvation. For a request that fails at once, that window lies
-        // before the request, which is where the cause would be.
+        // Look for CPU starvation in the `max_us` before the request failed or became late. If the request failed at
+        // once, that window lies before the request, which is where the cause would be.
         let breach_us = end.min(start + max_us);
         self.overrun(start, breach_us.saturating_sub(max_us)..breach_us, &what)
         });
@@ -344,7 +344,7 @@ impl Check<'_> {
         self.starvation.judge("command_hangs", overruns)
     }
 
-    /// Whether all writes and queries that a node got in the checked time have succeeded.
+    /// Whether a node got both writes and queries in the checked time, and all of them succeeded.
     fn has_served(&self, node: u64) -> bool {
         [Service::Write, Service::Query].into_iter().all(|service| {
             let requests = self.observed.requests.get(&(node, service)).into_iter().flatten();
@@ -355,7 +355,7 @@ impl Check<'_> {
         })
     }
 
-    /// Checks that at least one of `nodes` is ready at any time.
+    /// Checks that at least one of `nodes` is ready throughout the checked time.
     fn one_is_ready(&self, rule: &'static str, nodes: &[u64]) -> Option<Violation> {
         let is_covered = |poll: &Poll<'_>| {
             let around_us = poll.time_us - POLL_SKEW_US..poll.time_us + POLL_SKEW_US;
@@ -373,7 +373,8 @@ impl Check<'_> {
         let overruns = uncovered.into_iter().map(|(node, poll)| {
             let reason = poll.error.unwrap_or_default();
             let what = format!("none of the nodes {nodes:?} was ready; node {node}: {reason}");
-            // A cluster may take the recovery period to become ready again.
+            // Look for CPU starvation in the whole `RECOVERY` before the poll, because a cluster may take that long to
+            // become ready again.
             self.overrun(
                 poll.time_us,
                 poll.time_us.saturating_sub(RECOVERY_US)..poll.time_us,
@@ -416,7 +417,8 @@ impl Check<'_> {
 }
 
 /// Returns the start of each stall of a task. After a stall, the check starts over as it does after the recovery
-/// period. So if a task is still behind once the machine is no longer starved, that counts as another stall.
+/// period. So a task that stalled during CPU starvation, and is still behind after the starvation has ended, gets a
+/// second stall that isn't excused.
 fn stalls(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> impl Iterator<Item = u64> {
     let next = move |since_us: &u64| stalled_since(progress, &(since_us + max_us..checked_us.end), max_us);
     std::iter::successors(stalled_since(progress, checked_us, max_us), next)
@@ -425,8 +427,8 @@ fn stalls(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> impl
 /// If a task fell behind by more than `max_us`, returns the time up to which it had done its work. Returns `None`
 /// otherwise. `progress` is as in [`Observed`].
 fn stalled_since(progress: &[(u64, u64)], checked_us: &Range<u64>, max_us: u64) -> Option<u64> {
-    // No progress is required while the cluster may still recover. Afterwards, a recording rule first evaluates the
-    // ticks that it has missed, in order, so working off that backlog counts as progress.
+    // No progress is required before `checked_us`, while the cluster may still be recovering. Afterwards, a recording
+    // rule first evaluates the ticks that it has missed, in order, so working off that backlog counts as progress.
     let (before, after) =
         progress.split_at(progress.partition_point(|(seen_us, _)| *seen_us <= checked_us.start));
     let backlog_from_us = before.iter().map(|(_, due_us)| *due_us).max();

@@ -27,7 +27,7 @@ struct Run {
     nodes: u64,
     impairments: Option<Vec<Impairment>>,
     unready: (Vec<u64>, Range<u64>),
-    /// Requests that are sent in these seconds fail.
+    /// Requests of this service to these nodes fail if they are sent in this range of seconds.
     failing: (Vec<u64>, Service, Range<u64>),
     /// Requests to node 1 that are sent in this range of seconds succeed after the given number of seconds.
     slow: (Range<u64>, u64),

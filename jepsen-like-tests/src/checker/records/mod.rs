@@ -14,8 +14,8 @@ use crate::history::{
 };
 use crate::spans::{COUNTED, PARTS, RequestKey, SPANS, TRACES, TraceKey, part_of, spans_of, tenant_of};
 
-/// The duration after which a node may have retried a write at a second leader. If a write took this long, its first
-/// copy can still take effect at any later time.
+/// The duration after which a node may have retried a write at a second leader. If a write took this long, the attempt
+/// at the first leader can still take effect at any later time.
 const SLOW_US: u64 = 700_000;
 
 /// All attempts of a write or of a deletion.
@@ -34,7 +34,7 @@ impl Change {
     }
 }
 
-/// What a read may return of one part of a trace.
+/// Whether a read must, may or must not return one part of a trace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Due {
     Present,
@@ -90,11 +90,12 @@ fn blame(rule: Rule, request: &RecordOperation, detail: String) -> Violation {
     }
 }
 
-/// Checks all operations on a signal, and says how many of its records were acknowledged.
+/// Checks all operations on a signal. Returns the violations and the number of acknowledged records.
 pub fn check_records(history: &[Operation], signal: Signal) -> (Vec<Violation>, u64) {
     let changes = Changes::of(history, signal);
     let mut violations = Vec::new();
-    // Track the first read after the cluster has settled, and the newest such read of each node.
+    // Track the first read after the cluster has settled (after all changes have ended), and the newest such read of
+    // each node.
     let mut first = None;
     let mut newest = BTreeMap::new();
     for (operation, request) in of_signal(history, signal) {
@@ -156,8 +157,8 @@ pub fn check_records(history: &[Operation], signal: Signal) -> (Vec<Violation>, 
     (violations, acked)
 }
 
-/// Compares a settled read with the first one. Nothing changes once the cluster has settled, so all nodes have to give
-/// the same response at all levels.
+/// Compares a read of the settled cluster with the first such read. Nothing changes once the cluster has settled, so
+/// all nodes have to give the same response at all read levels.
 fn differences<'a>(
     (other, expected): (u64, &'a [FoundTrace]),
     request: &'a RecordOperation,
