@@ -32,7 +32,7 @@ pub struct Cluster {
 pub struct Node {
     /// Node id.
     pub id: u64,
-    /// The id of the node's process, which may have ended.
+    /// The node's process id. The process may have ended.
     pub pid: u32,
     /// The node's HTTP address, as `host:port`.
     pub http: String,
@@ -40,7 +40,7 @@ pub struct Node {
     pub grpc: String,
     /// The node's data directory.
     pub dir: PathBuf,
-    /// The clients' credentials, if the node has certificates.
+    /// The credentials with which clients connect, if the node uses TLS certificates.
     pub login: Option<Login>,
 }
 
@@ -153,14 +153,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// The end of every log.
+    /// Returns the last lines of each log file of the cluster.
     pub fn logs(&self) -> String {
         self.dev.logs()
     }
 }
 
-/// Returns a `quorate` command for a node that doesn't store its own metrics and has no standard rules. The checkers
-/// have to know every stored series and every query.
+/// Returns a `quorate` command for a node that doesn't store its own metrics and has no standard rules. Both are turned
+/// off because the checkers have to know every stored series and every query.
 pub(crate) fn without_own_series(program: &Path) -> Command {
     let mut command = Command::new(program);
     command.envs([
@@ -246,7 +246,7 @@ pub fn client_of_all(nodes: &[Node]) -> ClientBuilder {
     }
 }
 
-/// A client of one node, which fails when that node does.
+/// Returns a client that connects only to `node`, and so doesn't fail over to other nodes.
 pub fn client_of(node: &Node) -> Result<Client> {
     Ok(node.client().connect()?)
 }

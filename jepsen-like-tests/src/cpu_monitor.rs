@@ -160,7 +160,8 @@ impl Machine {
     }
 }
 
-/// Parses a file of each process or thread in `directory`. Those that exit meanwhile are left out.
+/// Parses `file` in the subdirectory of each process or thread in `directory`. Processes and threads that exit
+/// meanwhile are left out.
 fn read_each<T>(directory: &str, file: &str, parse: impl Fn(&str) -> Option<T>) -> BTreeMap<u32, T> {
     let entries = read_dir(directory).into_iter().flatten().flatten();
     let parsed = entries.filter_map(|entry| {
@@ -196,7 +197,8 @@ mod tests {
     const COMPILER: u32 = 20;
     const KERNEL: u32 = 30;
 
-    /// Each process has used `ticks`, and the node's threads have waited as long as `waited_ns` says.
+    /// Returns counters in which each process has used `ticks`, and each of the node's threads has waited for the time
+    /// in `waited_ns`.
     fn counters(ticks: u64, waited_ns: &[(u32, u64)]) -> Counters {
         let process = |pid| ProcStat {
             parent: if pid == NODE { OWN } else { 1 },

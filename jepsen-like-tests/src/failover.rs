@@ -10,11 +10,11 @@ use crate::report::quantile;
 /// The shortest pause that [`stalls`] counts.
 pub const STALL_MS: u64 = 500;
 
-/// Times from SIGKILL, in milliseconds, sorted.
+/// The durations of outages, each measured from the kill or other fault that caused it.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Times {
     sorted_ms: Vec<f64>,
-    /// The number of cases that never ended.
+    /// The number of outages that never ended.
     pub unfinished: usize,
 }
 
@@ -33,12 +33,12 @@ impl Times {
         }
     }
 
-    /// Returns the durations of the cases that ended, sorted.
+    /// Returns the durations of the outages that ended, sorted.
     pub fn sorted_ms(&self) -> &[f64] {
         &self.sorted_ms
     }
 
-    /// How many cases there are.
+    /// Returns the number of outages, including those that never ended.
     pub fn len(&self) -> usize {
         self.sorted_ms.len() + self.unfinished
     }
@@ -48,7 +48,7 @@ impl Times {
         self.len() == 0
     }
 
-    /// The time within which `share` (0 to 1) of all cases ended. None if too few have ended.
+    /// Returns the time within which `share` (0 to 1) of all outages ended, or `None` if too few have ended.
     pub fn quantile_ms(&self, share: f64) -> Option<f64> {
         let mut all: Vec<f64> = self.sorted_ms.clone();
         all.resize(self.len(), f64::INFINITY);
@@ -80,7 +80,7 @@ impl fmt::Display for Times {
 /// A shard that lost its leader.
 #[derive(Debug, Clone, Copy)]
 struct Outage {
-    /// The kind of fault that caused it. A plain recorded kill has none.
+    /// The kind of fault that caused the outage, or `None` if the cause was an `Action::Kill`.
     kind: Option<FaultKind>,
     began_us: u64,
     /// When the fault was healed, if it was.
@@ -184,7 +184,7 @@ impl Acks {
         Acks(acks)
     }
 
-    /// How long the outage lasted.
+    /// Returns how long the outage lasted, in microseconds, or `None` if it never ended.
     fn end_of(&self, outage: &Outage) -> Option<u64> {
         let acks = self.0.get(&outage.orphan.shard)?;
         let from = acks.partition_point(|(time_us, _)| *time_us < outage.began_us);
@@ -197,7 +197,8 @@ impl Acks {
     }
 }
 
-/// For every kill and surviving node, the time until the first response to a query that was sent after the kill.
+/// Measures, for every kill and surviving node, the time until the first successful response to a query that was sent
+/// after the kill.
 pub fn query_failovers(history: &[Operation], level: Level, nodes: &[u64]) -> Times {
     let mut times = Vec::new();
     for (at, kill) in history.iter().enumerate() {
@@ -232,8 +233,8 @@ pub struct QueryFailure {
     pub error: String,
 }
 
-/// Returns the number of queries of `level` that were sent to live nodes, and the failures among them. Nodes that were
-/// killed or just restarted don't count as live.
+/// Returns the number of queries of `level` that were sent to live nodes, and the failures among them. A query is left
+/// out if it overlaps the time between the kill of its node and the node's restart.
 pub fn query_failures(history: &[Operation], level: Level) -> (u64, Vec<QueryFailure>) {
     let is_fault =
         |operation: &&Operation| matches!(operation.action, Action::Kill { .. } | Action::Restart { .. });

@@ -102,7 +102,7 @@ impl Http {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        // GET and HEAD may not have a body, not even an empty one.
+        // Send no body instead of an empty one, because GET and HEAD requests must not have a body.
         let response = if body.is_empty() {
             self.agent.run(request.body(())?)
         } else {
@@ -191,7 +191,7 @@ pub fn post_in_pieces(
     for piece in pieces {
         std::thread::sleep(pause);
         if stream.write_all(&piece).is_err() {
-            // The server has stopped reading. Its response may already be waiting.
+            // The server has stopped reading. Stop sending, and read the response that it may already have sent.
             break;
         }
     }

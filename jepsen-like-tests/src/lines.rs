@@ -1,8 +1,8 @@
 //! The log lines that tests send. Each [trace](crate::spans) has one line for each of its spans. The text of a line
 //! contains the trace id, and lines are divided into requests in the same way as spans.
 //!
-//! All lines are decades old, and the lines of one request have the same time. Some lines are equal, within a request
-//! or across several.
+//! All lines have timestamps that are decades in the past, and the lines of one request have the same timestamp. Some
+//! lines are identical, within a request or across several.
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -13,14 +13,14 @@ use serde_json::{Value, json};
 
 use crate::spans::{RequestKey, SPANS, TraceKey, part_of, spans_of};
 
-/// The Raft groups of lines, by default.
+/// The ids of the line groups that a cluster has by default.
 pub const GROUPS: RangeInclusive<u32> = 0x2_0040..=0x2_0042;
 /// The route of Loki's push.
 pub const PUSH: &str = "/loki/api/v1/push";
-/// The position, within each round, of the trace whose lines in the same request are equal to each other.
+/// In each round, the trace at this position has lines that are identical within each request.
 pub const PAIRED: u8 = 2;
-/// The position, within each round, of the trace whose lines are all equal. That trace has its own stream. So a Raft
-/// group often gets parts from different requests that consist of exactly the same lines.
+/// In each round, the trace at this position has lines that are all identical. That trace has its own stream, so
+/// different requests often send a Raft group parts with exactly the same lines.
 pub const SHARED: u8 = 3;
 const FIRST_ROUND_S: u64 = 1_000_000_000;
 /// The time between two rounds. Each round falls into another minute, which may move its streams to other groups.
@@ -75,21 +75,22 @@ pub fn line(trace: TraceKey, index: u8) -> Line {
     }
 }
 
-/// Returns an address that differs from line to line, so that row groups store it as a string.
+/// Returns an email address that differs from line to line, so that row groups store it in their dictionary of strings.
 fn user_of(trace: TraceKey, index: u8) -> String {
     let digits = format!("{}{}{}{index}", trace.round, trace.writer, trace.position);
     let name = String::from_iter(digits.bytes().map(|digit| char::from(digit - b'0' + b'k')));
     format!("{name}@bücher.example")
 }
 
-/// The trace and the index that a text names.
+/// Parses the trace and the line's index from the text of a line.
 pub fn key_of(text: &str) -> Option<(TraceKey, u8)> {
     let field = |name| text.split(' ').find_map(|field| field.strip_prefix(name));
     let index = field("line=")?.parse().ok().filter(|index| *index < SPANS)?;
     Some((TraceKey::from_id(field("trace=")?)?, index))
 }
 
-/// The content type and the body of a request, which are the same every time. Every other round is sent as protobuf.
+/// Returns the content type and the body of a request, which are the same for every attempt. Even rounds are sent as
+/// JSON, and odd rounds as protobuf.
 pub fn body(request: RequestKey) -> Result<(&'static str, Vec<u8>)> {
     let mut streams: BTreeMap<_, Vec<Line>> = BTreeMap::new();
     for trace in request.traces() {

@@ -226,7 +226,8 @@ impl Check<'_, '_> {
         }
     }
 
-    /// Checks every series that is in the response or should be.
+    /// Calls `differs` for every series that is in the response or has candidates, and reports each difference as a
+    /// wrong result.
     fn each(
         &mut self,
         response: &QueryResult,

@@ -36,7 +36,7 @@ pub fn turn_of(target: u64, page: u64) -> String {
     format!("turn{}", (page + target / 2) / pages % TURNS)
 }
 
-/// The rules that a target's history breaks, and when.
+/// Returns the rules that a target's history breaks, each with the timestamp at which it is broken.
 pub fn check(target: u64, history: &History, (from_ms, to_ms): Span) -> Vec<(&'static str, i64)> {
     let first_ms = history.keys().next().copied().unwrap_or(from_ms);
     let off_cycles = history

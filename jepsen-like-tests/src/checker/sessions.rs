@@ -21,7 +21,7 @@ pub fn check_sessions(history: &[Operation]) -> Vec<Violation> {
         for shard in &read.shards {
             let replica = (read.session, shard.shard, shard.node);
             if let Some((ended_us, applied)) = seen.get(&replica)
-                // Reads of a session that overlap have no order.
+                // Compare only reads that don't overlap, because overlapping reads have no order.
                 && *ended_us < read.began_us
                 && !starts.since(shard.node, *ended_us)
                 && shard.before < *applied
@@ -40,7 +40,7 @@ pub fn check_sessions(history: &[Operation]) -> Vec<Violation> {
     violations
 }
 
-/// When processes may have been started again.
+/// The times at which nodes may have been restarted.
 #[derive(Debug, Default)]
 struct Starts {
     /// For each node, the latest time at which it may have been restarted.

@@ -33,8 +33,9 @@ impl Starvation {
         Starvation(samples.collect())
     }
 
-    /// Reports the first overrun during which the nodes weren't starved, so that an earlier starved overrun can't hide
-    /// a violation. If all overruns were starved, reports the first as [`Violation::Starved`].
+    /// Reports the first overrun during which the nodes weren't starved, so that an earlier overrun during starvation
+    /// can't hide a violation. If the nodes were starved during all overruns, reports the first as
+    /// [`Violation::Starved`].
     pub(super) fn judge(
         &self,
         rule: &'static str,
@@ -54,7 +55,7 @@ impl Starvation {
         starved
     }
 
-    /// Returns the share of a window that the nodes have lost to other work, or `None` if no sample overlaps the
+    /// Returns the percentage of a window that the nodes have lost to other work, or `None` if no sample overlaps the
     /// window. Time without a sample counts as not starved.
     fn percent(&self, window_us: &Range<u64>) -> Option<u64> {
         let within_us = self.0.iter().filter_map(|(span_us, sample)| {

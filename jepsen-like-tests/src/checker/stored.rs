@@ -1,8 +1,9 @@
-//! Checks what is stored in the end: acknowledged ⊆ found ⊆ acknowledged ∪ unknown, with the bits that were sent, and
-//! each series and timestamp once.
+//! Checks what is stored in the end. Every acknowledged sample must be found, and every found sample must have been
+//! acknowledged or have an unknown outcome. Each must have the bits that were sent, and each series may have a
+//! timestamp only once.
 //!
-//! Where several batches contend for a timestamp, every acknowledged one must have won, so at most one value may be
-//! acknowledged. A batch that was refused must not have won.
+//! If several batches write different values to one timestamp of a series, only one value can be stored. So at most one
+//! of those values may be acknowledged, and the stored value must not be from a batch that was refused.
 
 use std::collections::BTreeMap;
 
@@ -156,8 +157,8 @@ impl WriterChecker<'_> {
         }
     }
 
-    /// Checks the usual case, in which only one batch has a given timestamp. The batch is either present in all of the
-    /// series, or absent in all of them.
+    /// Checks the usual case, in which only one batch has a given timestamp. The batch is either present in all of
+    /// `series`, or absent in all of them.
     fn one(&mut self, series: &[(u32, u32)], known: &BatchOutcome, is_there: bool) {
         let batch = known.batch;
         let low = batch.first_series();
@@ -297,7 +298,7 @@ mod tests {
     }
 
     fn stored(numbers: &[u64]) -> Vec<Entry> {
-        // In no particular order.
+        // Reverse the order, because the checker must not depend on it.
         let batches = numbers.iter().rev().map(|number| batch(*number));
         batches.flat_map(Batch::entries).collect()
     }

@@ -1,4 +1,4 @@
-//! Histories for tests, line by line.
+//! Builds histories for tests, one operation at a time.
 
 use crate::history::{
     Action, Counts, CpuSample, FaultKind, Form, Level, Matcher, Operation, Pattern, Phase, Query,
@@ -23,7 +23,7 @@ pub(super) const SPINNING: CpuSample = CpuSample {
     ..BESIDE_COMPILER
 };
 
-/// A history that a test builds. By default, each line is one millisecond after the previous one.
+/// A history that a test builds. By default, each operation is one millisecond after the previous one.
 #[derive(Debug, Default)]
 pub(super) struct Script {
     pub(super) operations: Vec<Operation>,
@@ -75,7 +75,7 @@ impl Script {
         self.write(Stage::Fail, batch, Vec::new(), None);
     }
 
-    /// Records the acknowledgement of a batch, without a line for its sending.
+    /// Records the acknowledgement of a batch, without recording that it was sent.
     pub(super) fn answered(&mut self, batch: Batch, receipts: Vec<Receipt>, counts: Counts) {
         self.write(Stage::Ok, batch, receipts, Some(counts));
     }
@@ -131,7 +131,7 @@ pub(super) fn counts(stored: u64, duplicate: u64) -> Counts {
     }
 }
 
-/// A raw read of one writer at node 1 by session 1.
+/// Returns a read of one writer's series, which session 1 makes at node 1.
 pub(super) fn read_of(writer: u32, level: Level, form: Form) -> Read {
     Read {
         session: 1,
@@ -154,7 +154,8 @@ pub(super) fn read_of(writer: u32, level: Level, form: Form) -> Read {
     }
 }
 
-/// A shard's replica on node 1.
+/// Returns the read of a shard's replica on node 1. `before` and `after` are the replica's applied index before and
+/// after the read.
 pub(super) fn shard(shard: u32, before: u64, after: u64) -> ShardRead {
     ShardRead {
         shard,

@@ -11,11 +11,11 @@ const MAX_SHOWN: usize = 20;
 /// The counts and violations that the checkers have found.
 #[derive(Debug, Default, Clone)]
 pub struct Verdict {
-    /// Samples that had to be there.
+    /// The number of acknowledged samples, all of which had to be stored.
     pub acked: u64,
-    /// Samples of unknown outcome that are there.
+    /// The number of samples whose write had an unknown outcome, and that are stored.
     pub unknown_stored: u64,
-    /// Samples of unknown outcome that are absent.
+    /// The number of samples whose write had an unknown outcome, and that are not stored.
     pub unknown_absent: u64,
     /// Samples that had to be gone because they were deleted.
     pub deleted: u64,
@@ -25,7 +25,7 @@ pub struct Verdict {
     pub lines: u64,
     /// How many acknowledged samples are lost.
     pub lost: u64,
-    /// How many samples are invented.
+    /// The number of samples and series that are stored although they were never sent, or were refused.
     pub invented: u64,
     /// The number of all violations.
     pub violations: u64,
@@ -76,7 +76,8 @@ impl Verdict {
         self.invented = self.invented.max(other.invented);
     }
 
-    /// Whether the run proves nothing.
+    /// Whether the run is inconclusive: a planned fault was never injected, nothing was written or read, or the nodes
+    /// were starved of CPU.
     pub fn is_void(&self) -> bool {
         self.by_checker.contains_key("void") || self.by_checker.contains_key(STARVED)
     }

@@ -11,7 +11,7 @@ pub enum Violation {
     Lost(Entry),
     /// A stored sample was never sent, or was refused permanently.
     Invented(Entry),
-    /// A sample has another value than was sent.
+    /// A sample has a different value than the one that was sent.
     Altered {
         /// What is there.
         found: Entry,
@@ -20,7 +20,7 @@ pub enum Violation {
     },
     /// A series has a timestamp twice.
     Repeated(Entry),
-    /// Attempts of one batch stored more samples than it has.
+    /// The attempts of one batch together report more samples as stored than the batch has.
     StoredTwice {
         /// The batch's writer.
         writer: u32,
@@ -46,8 +46,8 @@ pub enum Violation {
     LogWentBack {
         /// The shard.
         shard: u32,
-        /// The term and index of the first commit. That is the commit that was acknowledged before the second was sent,
-        /// or the one with the lower index.
+        /// The term and index of the first commit: either the one that was acknowledged before the other was sent, or
+        /// the one with the lower index.
         first: (u64, u64),
         /// Term and index of the second.
         second: (u64, u64),
@@ -121,9 +121,9 @@ pub enum Violation {
         shard: u32,
         /// The node whose replica was read.
         node: u64,
-        /// What an earlier read saw.
+        /// The log index that an earlier read saw.
         seen: u64,
-        /// What the later read saw.
+        /// The log index that the later read saw.
         then: u64,
     },
     /// A read lacks a sample that was committed at or before its applied index, or has a sample that was committed
@@ -158,7 +158,8 @@ pub enum Violation {
         /// A description of the difference.
         detail: String,
     },
-    /// A series has two owners in one ring epoch.
+    /// A series belongs to two shards in one ring epoch, or the shards together don't hold each series and sample
+    /// exactly once.
     Owner {
         /// What was seen.
         detail: String,
@@ -190,14 +191,14 @@ pub enum Violation {
         /// The sample.
         sample: Sample,
     },
-    /// A tenant whose samples are deleted has a sample that was never written.
+    /// A tenant of the retention workload has a sample that was never written.
     Strange {
         /// The node that returned it.
         node: u64,
         /// The sample.
         sample: Sample,
     },
-    /// A series of a tenant whose samples are deleted is listed twice, or has a timestamp twice.
+    /// A series of a tenant of the retention workload is listed twice, or has a timestamp twice.
     Twice {
         /// The node that returned it.
         node: u64,
@@ -242,7 +243,7 @@ pub enum Violation {
     },
     /// No notification says that an alert began or ended.
     NotNotified(String),
-    /// A notification came again with another id, or although no node had failed.
+    /// A notification was repeated with a different id, or was repeated although no node had failed.
     NotifiedTwice(String),
     /// A counter isn't the sum of its deltas.
     WrongSum {
@@ -280,7 +281,7 @@ pub enum Violation {
     },
 }
 
-/// The name of [`Violation::Starved`].
+/// The checker name of [`Violation::Starved`].
 pub const STARVED: &str = "starved";
 
 /// Every name that [`Violation::checker`] gives.

@@ -1,4 +1,4 @@
-//! What the check of availability needs: the state of the links, and when the cluster did its work.
+//! The observations that the availability checker needs: the state of the links, and when the cluster did its work.
 
 use std::fmt;
 
@@ -17,7 +17,8 @@ pub enum Observation {
         /// The background work of the cluster.
         tasks: Vec<Task>,
     },
-    /// The effect of a fault from now on. The effect is unknown until this is recorded, or if `impairments` is `None`.
+    /// The effect that a fault has from now on. The effect is unknown before this is recorded, and also if
+    /// `impairments` is `None`.
     Impaired {
         /// The id of the fault.
         fault: u64,
@@ -32,7 +33,7 @@ pub enum Observation {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
     },
-    /// A single attempt at one node, recorded when it ended.
+    /// A request to one node, without retries. It is recorded when it ends.
     Request {
         /// The node.
         node: u64,
@@ -76,8 +77,8 @@ pub enum Service {
     Spans,
     /// A write of lines, and a linearizable search.
     Lines,
-    /// A change of a limit, which needs the meta group and all shards. It is retried in the same way as by the command
-    /// line.
+    /// A change of a limit, which needs the meta group and all shards. It is retried in the same way as the `quorate`
+    /// command would retry it.
     Command,
 }
 
@@ -130,9 +131,9 @@ impl Link {
 /// What happens to the packets of a link.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Latency {
-    /// The min delay in this direction.
+    /// The minimum delay in this direction.
     pub delay_ms: u64,
-    /// The max random delay on top of that.
+    /// The maximum random delay that is added to `delay_ms`.
     pub jitter_ms: u64,
     /// The share of packets that are lost.
     pub loss_percent: u32,

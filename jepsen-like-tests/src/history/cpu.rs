@@ -10,14 +10,14 @@ pub struct CpuSample {
     pub since_us: u64,
     /// The number of processors.
     pub cpus: u64,
-    /// The time of the processes that the run has started: the nodes, and tools such as the Kafka brokers.
+    /// The CPU time of the processes that the run has started: the nodes, and tools such as the Kafka brokers.
     pub nodes_us: u64,
     /// The longest time that any of these processes waited for a processor. A process's wait is the sum of the times in
     /// which its threads were runnable but not running.
     pub waited_us: u64,
-    /// The time of processes that are not part of the run. Kernel threads are left out, because they may work for the
-    /// run.
+    /// The CPU time of processes that are not part of the run. Kernel threads are left out, because they may work for
+    /// the run.
     pub outside_us: u64,
-    /// The time that the hypervisor has withheld.
+    /// The CPU time that the hypervisor has withheld from this machine.
     pub steal_us: u64,
 }

@@ -22,7 +22,7 @@ pub enum FaultKind {
     PartitionMinority,
     /// One direction of a link is cut.
     PartitionOneWay,
-    /// Two halves that reach each other through one node only.
+    /// A partition into two halves that can't reach each other, although one node reaches both.
     PartitionBridge,
     /// Clients don't reach a node that its peers reach.
     PartitionClients,
@@ -52,7 +52,7 @@ pub enum FaultKind {
     FlappingPair,
     /// The links of a node drop large packets.
     MtuBlackHole,
-    /// Arbitrary directions between nodes lose all packets or refuse dials.
+    /// Arbitrary directed links between nodes lose all packets or refuse dials.
     DirectedCuts,
     /// One node restarts and can't reach the discovery server.
     NoDiscovery,
@@ -64,7 +64,7 @@ pub enum FaultKind {
     ClockForward,
     /// The wall clock jumps back.
     ClockBack,
-    /// A clock runs at another rate.
+    /// A node's clock runs faster or slower than real time.
     ClockDrift,
     /// No space is left.
     DiskFull,
@@ -90,11 +90,11 @@ pub enum FaultKind {
     FdExhaustion,
     /// A process gets a fraction of a core.
     CpuStarvation,
-    /// A process dies at a named point of its code.
+    /// A process crashes at a named point in its code.
     CrashPoint,
     /// Memory is short.
     MemoryPressure,
-    /// The store doesn't respond, or fails every request.
+    /// The store of backups and the archive doesn't respond, or fails every request.
     StoreAway,
     /// Requests to the store take long.
     SlowStore,

@@ -9,7 +9,8 @@ use anyhow::{Context as _, Result};
 use super::zstd::{Decoder, Encoder};
 use super::{Action, Operation};
 
-/// The interval between flushes. An operation that is older than this is flushed when the next one is added.
+/// The minimum time between two periodic flushes. There is no timer: the file is flushed when an operation is added at
+/// least this long after the last flush.
 const FLUSH_EVERY_US: u64 = 1_000_000;
 
 /// Appends operations to a file.
@@ -18,7 +19,7 @@ pub(super) struct Sink {
     out: Encoder<File>,
     line: Vec<u8>,
     flushed_us: u64,
-    /// The first failure. A history with a hole in it must not be checked.
+    /// The first write error. It is kept so that `flush` fails, because an incomplete history must not be checked.
     failure: Option<io::Error>,
 }
 
@@ -87,7 +88,7 @@ pub struct Recorded {
     pub cut_short: bool,
 }
 
-/// Reads a file of a recorder; plain JSON lines will do too.
+/// Reads a history file that a `Recorder` has written. Also accepts uncompressed JSON lines.
 pub fn read_file(path: &Path) -> Result<Recorded> {
     let of_file = || path.display().to_string();
     let file = File::open(path).with_context(of_file)?;

@@ -28,12 +28,12 @@ pub struct Group {
     pub series: Vec<(u32, u32)>,
     /// Ranges of batch numbers whose sample is there with the bits that were sent, both ends inclusive.
     pub batches: Vec<(u64, u64)>,
-    /// All other samples, as timestamps with bits. Only a group of a single series has any.
+    /// The samples that match no batch, as timestamps with bits. Only a group of a single series has any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<(i64, u64)>,
 }
 
-/// What a node says of its replica of a group.
+/// The checksum and the counts that a node reports for its replica of a Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupSum {
     /// The shard.

@@ -48,7 +48,7 @@ pub struct Operation {
     pub action: Action,
 }
 
-/// How far an operation came.
+/// The stage of an operation: its invocation, or one of three outcomes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Stage {
@@ -62,7 +62,7 @@ pub enum Stage {
     Info,
 }
 
-/// An operation of a client or of the nemesis.
+/// An operation of a client, or of the nemesis, which is the component that injects faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "snake_case")]
 pub enum Action {
@@ -127,7 +127,7 @@ pub enum Action {
         /// Kinds of faults that must happen.
         wished: Vec<FaultKind>,
     },
-    /// A fault; written to disk before it is injected, and after it is healed.
+    /// A fault. It is written to the history's file before it is injected, and again after it is healed.
     Fault {
         /// The fault's id, which is the same at its start and its end.
         id: u64,
@@ -146,7 +146,7 @@ pub enum Action {
     },
     /// The leaders, polled about once a second.
     Leaders {
-        /// Shard, the node that leads it if any is known, and the term.
+        /// For each shard: its id, the node that leads it if any is known, and the term.
         leaders: Vec<(u32, Option<u64>, u64)>,
     },
     /// The use of the machine's processors, sampled about once a second.
@@ -174,7 +174,7 @@ pub enum Action {
         /// The labels of the series.
         series: Vec<String>,
     },
-    /// SIGKILL of a node; recorded just before.
+    /// A node is killed with SIGKILL. This is recorded just before the kill.
     Kill {
         /// The victim.
         node: u64,
@@ -289,7 +289,7 @@ pub struct Orphan {
     pub term: u64,
 }
 
-/// Writes a history, a JSON object a line.
+/// Writes a history with one JSON object per line.
 pub fn write_lines(history: &[Operation], mut out: impl Write) -> Result<()> {
     for operation in history {
         serde_json::to_writer(&mut out, operation)?;

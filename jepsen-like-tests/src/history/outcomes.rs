@@ -12,7 +12,7 @@ pub enum State {
     Acked,
     /// The batch was sent, but no response settled its outcome. It may be stored in part, and it may be stored late.
     Unknown,
-    /// Refused for good, as a whole: nothing of it is stored, ever.
+    /// The whole batch was refused permanently, so none of it is ever stored.
     Refused,
 }
 
@@ -86,8 +86,8 @@ impl Outcomes {
                     known.add_commits(receipts, counts.as_ref());
                 }
             }
-            // The first value at a timestamp wins. So if all samples were refused because their timestamps are taken,
-            // no earlier or later attempt can have stored this batch.
+            // The first value at a timestamp wins. So if all samples were refused because their timestamps already have
+            // other values, no earlier or later attempt can have stored this batch.
             known.overruled |= operation.stage == Stage::Fail && counts.as_ref().is_some_and(is_overruled);
         }
         for writer in outcomes.writers.values_mut() {
@@ -96,7 +96,7 @@ impl Outcomes {
         outcomes
     }
 
-    /// Writers with their batches, by number.
+    /// Returns each writer's number and batches, in the order of the numbers.
     pub fn writers(&self) -> impl Iterator<Item = (u32, &WriterOutcomes)> {
         self.writers.iter().map(|(writer, outcomes)| (*writer, outcomes))
     }
@@ -148,7 +148,8 @@ impl WriterOutcomes {
         self.by_time.iter().map(|at| &self.batches[*at as usize])
     }
 
-    /// Batches with timestamps later than `after_ms` and up to `until_ms`, in their order.
+    /// Returns the batches with timestamps later than `after_ms` and up to `until_ms`, in the order of their
+    /// timestamps.
     pub fn between(&self, after_ms: i64, until_ms: i64) -> impl Iterator<Item = &BatchOutcome> {
         let position = |ms: i64| {
             self.by_time
@@ -170,7 +171,7 @@ impl WriterOutcomes {
         if let Some(known) = self.batches.first()
             && Kind::of(known.batch.writer) == Kind::Churn
         {
-            // For these writers, timestamps grow with the batch numbers, so a position in `batches` is also the
+            // For writers with churn, timestamps grow with the batch numbers, so a position in `batches` is also the
             // position in `by_time`.
             let life = u64::from(series / known.batch.series.max(1)) * LIFE;
             first = self.batches.partition_point(|known| known.batch.number < life);

@@ -16,13 +16,13 @@ pub enum Level {
     Local,
 }
 
-/// Staleness that [`Level::Bounded`] allows here.
+/// The maximum staleness that these tests allow for [`Level::Bounded`].
 pub const BOUND_US: u64 = 10_000_000;
 
 /// A read from its sending to its response.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Read {
-    /// The session. It sends one query at a time, always to the same node.
+    /// The client session that made the read. A session sends one query at a time, always to the same node.
     pub session: u64,
     /// The node asked.
     pub node: u64,
@@ -93,7 +93,7 @@ pub enum Form {
     Steps,
 }
 
-/// Steps of a range query in one window.
+/// The number of steps of a range query. The distance between steps is the query's window divided by this number.
 pub const STEPS: i64 = 4;
 
 /// A condition on a label.
@@ -127,10 +127,10 @@ pub enum Pattern {
 pub struct QueryResult {
     /// The returned series that belong to writers, each with its points.
     pub series: Vec<SeriesPoints>,
-    /// Series that no writer has, as text.
+    /// The labels of the returned series that no writer has written, as text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub strangers: Vec<String>,
-    /// The one number of a response without labels.
+    /// The value of a result that is a single number without labels.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub number: Option<f64>,
 }
@@ -181,7 +181,7 @@ impl fmt::Display for Matcher {
 }
 
 impl Query {
-    /// Whether a series of these labels is asked for.
+    /// Whether the query selects a series with these labels.
     pub fn takes(&self, labels: &[(&str, &str)]) -> bool {
         self.matchers
             .iter()
@@ -222,8 +222,8 @@ impl Query {
         }
     }
 
-    /// Returns the start and the end of the lookback window of each step of a range query. Only the last step's window
-    /// equals the query's. The others are earlier.
+    /// Returns the start and the end of the lookback window of each step of a range query. The last step's window is
+    /// the query's own window, and each earlier step's window is shifted back by one more step.
     pub fn steps(&self) -> impl Iterator<Item = (i64, i64)> + use<> {
         let after_ms = self.after_ms;
         let until_ms = self.until_ms;

@@ -48,7 +48,8 @@ impl Recorder {
         u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Adds an operation, at its time. Faults are on disk when it returns.
+    /// Adds an operation with the current time. If the recorder has a file, a fault is flushed to that file before this
+    /// returns.
     pub fn record(&self, stage: Stage, action: Action) {
         let mut inner = self.lock();
         // The time is taken under the lock, so that times grow with the index.

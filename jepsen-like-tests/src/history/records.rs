@@ -85,13 +85,13 @@ pub enum RecordCall {
     Read(Moment, Vec<FoundTrace>),
     /// The lines of some rounds, read page by page.
     Pages(Moment, Vec<FoundTrace>),
-    /// All lines of [`crate::spans::COUNTED`] that a client received by following new lines. The client ran from before
-    /// the first write until after the last.
+    /// All lines of the tenant [`crate::spans::COUNTED`] that a client received by following (tailing) new lines. The
+    /// client ran from before the first write until after the last.
     Followed(Vec<FoundTrace>),
     /// A search of spans.
     Search(Moment, SpanSearch),
-    /// The number of calls of each part in the span metrics of [`crate::spans::COUNTED`], read after a settled read of
-    /// the same node.
+    /// The number of calls that the span metrics of the tenant [`crate::spans::COUNTED`] count for each part of the
+    /// traces. It is read after a read of the same node with `Moment::is_settled` set.
     Calls(Vec<u64>),
     /// The size of the span metrics in the shards, including the hidden series of their deltas.
     MetricsSize {
@@ -116,8 +116,8 @@ pub struct Moment {
 pub struct FoundTrace {
     /// The trace.
     pub trace: TraceKey,
-    /// The sorted indexes of the trace's records, each as often as it was returned. Equal records have the index of the
-    /// first of them.
+    /// The sorted indexes of the trace's records, each as often as it was returned. Records that are identical all get
+    /// the lowest of their indexes.
     #[serde(alias = "spans")]
     pub records: Vec<u8>,
     /// The records that differ from what was sent, as they were returned.
@@ -145,9 +145,9 @@ impl FoundTrace {
 pub struct SpanSearch {
     /// The tenant.
     pub tenant: String,
-    /// The rounds in the search's time range.
+    /// The rounds of the workload that fall into the search's time range.
     pub rounds: Range<u32>,
-    /// The part whose spans match. `None` matches all.
+    /// The part of each trace whose spans match the search. With `None`, the spans of all parts match.
     pub part: Option<u8>,
     /// The traces, sorted, as often as each was returned.
     pub found: Vec<TraceKey>,

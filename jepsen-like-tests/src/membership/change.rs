@@ -46,7 +46,7 @@ impl fmt::Display for Change {
 #[derive(Debug)]
 pub(super) struct Progress {
     change: Change,
-    /// A status with at least this index reflects the change.
+    /// The log index of the meta group from which a status reflects the change.
     meta_index: u64,
     deadline: Instant,
     /// Why the change wasn't complete at the last poll.

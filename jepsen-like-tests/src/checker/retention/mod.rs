@@ -106,9 +106,9 @@ impl Reading<'_> {
         self.orders.written.iter().filter_map(is_missing)
     }
 
-    /// Whether this sample may have lost against an archived sample with the same timestamp, which the read returned
-    /// instead. An import is not compared with the archive, so the write is acknowledged although the earlier sample
-    /// wins.
+    /// Whether this sample may have been overridden by an archived sample with the same timestamp, which the read
+    /// returned instead. An import is not compared with the archive, so the write is acknowledged although reads return
+    /// the earlier sample.
     fn yields_to_archived(&self, sample: Sample, written: Time, found: &BTreeSet<&Sample>) -> bool {
         let [lowest, highest] = [0, u64::MAX].map(|bits| Sample { bits, ..sample });
         let rivals = found.range::<Sample, _>(lowest..=highest);
@@ -131,8 +131,8 @@ impl Reading<'_> {
         };
         let retention_ms = match (tenant, extent) {
             (KEPT, _) => MIN_RETENTION_MS,
-            // Every shortened retention was raised again before the final read, and this tenant never makes a shorter
-            // retention permanent.
+            // No retention hides this tenant's samples in the final read. Each shortened retention was raised again
+            // before that read, and none was made permanent.
             (ARCHIVE, Extent::All) => return true,
             _ => MIN_MONTHS_RETENTION_MS,
         };

@@ -1,4 +1,4 @@
-//! The requests of the tenants whose samples are deleted, and the time range in which each request can have taken
+//! The requests of the tenants of the retention workload, and the time range in which each request can have taken
 //! effect.
 
 use std::collections::{BTreeMap, HashMap};
@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, HashMap};
 use crate::history::{Action, Operation, Phase, Stage};
 use crate::retention::{Deletion, LATE, Order, PROMPT, Sample};
 
-/// When a request was under way.
+/// The times at which a request was sent, was acknowledged, and could no longer take effect.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Time {
     pub(super) began_us: u64,
     /// When the request was acknowledged as a whole.
     acked_us: Option<u64>,
-    /// The latest time at which the request can have taken effect. `None` if it had no response, so that it may take
-    /// effect at any time.
+    /// The latest time at which the request can have taken effect. `None` if it had no successful response, so that it
+    /// may take effect at any time.
     settled_us: Option<u64>,
 }
 
@@ -29,16 +29,16 @@ impl Time {
     }
 }
 
-/// All requests of the tenants whose samples are deleted.
+/// All requests of the tenants of the retention workload.
 #[derive(Debug, Default)]
 pub(super) struct Orders<'a> {
-    /// Each sample with all the times that it was sent.
+    /// Each sample, with the times of every request that carried it.
     pub(super) written: BTreeMap<Sample, Vec<Time>>,
     /// Deletions and expiries, by series.
     deletions: HashMap<u32, Vec<(&'a Deletion, Time)>>,
     /// The highest limit of series, if one was set.
     pub(super) max_series: Option<u64>,
-    /// The limit that the tenant tried to use in the end.
+    /// The series limit that the tenant tried to fill with new series at the end of the run, if it did.
     pub(super) refilled: Option<u64>,
 }
 
