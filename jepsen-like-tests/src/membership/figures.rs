@@ -88,10 +88,10 @@ fn deviation_percent(amounts: &Amounts, shares: &Amounts) -> f64 {
         .fold(0.0, f64::max)
 }
 
-/// Counts the replicas of shards that are created, including cancelled ones.
+/// Counts the replicas of shards that a change creates, including those of cancelled moves.
 ///
-/// Shards grow during a change. So each shard is counted as a fraction of all bytes, and both the copies and the ideal
-/// are converted to bytes with the final total.
+/// Shards grow during a change. So the size of each shard is tracked as a fraction of all bytes. In the end, both the
+/// copied fraction and the ideal (the minimum that had to be copied) are multiplied by the final total of bytes.
 #[derive(Debug)]
 pub(super) struct Traffic {
     before: MembershipStatus,
@@ -124,7 +124,7 @@ impl Traffic {
         }
     }
 
-    /// Notes the next status.
+    /// Takes the next polled status into account.
     pub(super) fn note(&mut self, status: &MembershipStatus) {
         let total: u64 = status.members.iter().map(|member| member.planned_bytes).sum();
         for moving in status.moves.iter().filter(|moving| !moving.to_nodes.is_empty()) {
@@ -147,7 +147,7 @@ impl Traffic {
         let shares = shares(after);
         let all_bytes = bytes(after).values().sum::<f64>();
         let all_replicas: f64 = replicas(after).values().sum();
-        // A move that began and ended between two polls counts as one of average size.
+        // Assume the average size for a shard whose move began and ended between two polls.
         let size = |shard| self.sizes.get(shard).copied().unwrap_or(1.0 / all_replicas);
         Moved {
             replicas: self.copies(),
@@ -194,12 +194,13 @@ pub(super) fn against_targets(changes: &[Moved], moves_at_rest: usize) -> String
     .join("\n")
 }
 
-/// The appends that were sent in a span of time.
+/// Statistics of the writes that were sent in a time range.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Writes {
     /// The p99 of the write latency. A batch that was never acknowledged counts as infinitely slow.
     pub(super) p99_ms: f64,
-    /// Acknowledged samples of all writers. A stalled writer skips batches, which the p99 doesn't show.
+    /// The rate of acknowledged samples of all writers. It is needed because a stalled writer skips batches, which the
+    /// p99 doesn't show.
     pub(super) samples_per_second: f64,
     pub(super) unacknowledged: usize,
 }
@@ -227,7 +228,7 @@ impl Writes {
     }
 }
 
-/// The queries of the probes that were sent in a span of time.
+/// Statistics of the probes' queries that were sent in a time range.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(super) struct Queries {
     pub(super) sent: usize,

@@ -1,4 +1,5 @@
-//! Repeats joins, drains and removals, and kills a node that is involved in them at one step after another.
+//! Repeats joins, drains and removals. During each, it kills a node that is involved, and chooses the step and the
+//! node's role so that all combinations are covered.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -39,12 +40,13 @@ const MAX_KILLS_PER_OPERATION: usize = 3;
 /// The longest time that a killed node stays down. Some nodes are back before an election, and most after it.
 const MAX_DOWNTIME_MS: u64 = 3_000;
 
-/// What to do.
+/// The options of the scenario.
 #[derive(Debug, Clone, Copy)]
 pub struct Options {
-    /// No operation begins after this time. Bootstrapping and checking a cluster don't count.
+    /// No operation begins once the scenario has run for this long. The time for bootstrapping and checking a cluster
+    /// doesn't count.
     pub duration: Duration,
-    /// The largest number of operations that begin.
+    /// The maximum number of operations to begin.
     pub operations: usize,
     /// The seed of all random choices. The machine's timing still varies.
     pub seed: u64,
@@ -134,8 +136,8 @@ async fn interrupt(
     let began = Instant::now();
     let mut kills = Vec::new();
     let mut wanted = tally.rarest(operation, Step::Invited, rng);
-    // Usually exempt the rules group from kills. It stays in the step `Switching` for 10 s, and would otherwise get
-    // nearly all kills at that step.
+    // Usually don't aim an operation's first kill at a move of the rules group. That group stays in the step
+    // `Switching` for 10 s, and would otherwise get nearly all kills at that step.
     let spares_rules = rng.random_ratio(3, 4);
     let mut progress = Progress::begin(change, machines).await?;
     let mut steps = Steps::new(operation, subject);
@@ -181,8 +183,8 @@ async fn interrupt(
 }
 
 impl Tally {
-    /// Picks a random case among those with the fewest kills, at the step `from` or later. A miss counts as half a
-    /// kill, so that a step that is too short to be observed isn't picked forever.
+    /// Picks a random case among those with the fewest kills, at the step `from` or later. Each entry in `misses`
+    /// counts as half a kill, so that a step that is too short to be observed isn't picked forever.
     fn rarest(&self, operation: Operation, from: Step, rng: &mut StdRng) -> Option<Case> {
         let mut cases = Vec::new();
         for step in operation.steps().iter().filter(|step| **step >= from) {

@@ -17,7 +17,8 @@ use crate::probes::Probes;
 use crate::report::{against, say};
 
 const DRAINED: u64 = 1;
-/// The node that dies for good. Remote write goes to the first two machines, so no sender depends on this node.
+/// The node that is killed and never restarted. Remote write goes to the first two machines, so no sender depends on
+/// this node.
 const LOST: u64 = 3;
 const ALERTS: u64 = 20;
 /// The load runs for this long before the quiet period, so that its series exist.
@@ -32,7 +33,8 @@ pub struct Options {
     pub targets: u64,
     /// The number of shards.
     pub shards: u32,
-    /// The length of the quiet period, and of each period in which nothing may move.
+    /// The length of the quiet period before the first change, which is the baseline. The later periods in which no
+    /// replica may move have the same length.
     pub quiet: Duration,
     /// The seed of the load.
     pub seed: u64,

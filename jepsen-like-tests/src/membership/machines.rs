@@ -30,14 +30,15 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Programs {
     /// The `quorate` that changes its members.
     pub binary: PathBuf,
-    /// A release that bootstraps the cluster, and is upgraded under load before the first change.
+    /// The binary of an earlier release. If it is set, the cluster is bootstrapped with it, and upgraded to `binary`
+    /// under load before the first change.
     pub from: Option<PathBuf>,
 }
 
 /// The size of a cluster.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Shape {
-    /// The largest number of nodes at a time.
+    /// The maximum number of nodes at a time.
     pub(super) machines: u64,
     pub(super) shards: u32,
     /// The nodes' flush interval. Only flushed data is sent as a snapshot.
@@ -72,7 +73,7 @@ struct Machine {
 #[derive(Debug)]
 pub(super) struct Machines {
     all: Vec<Machine>,
-    /// The program of the next start.
+    /// The binary with which nodes are started from now on.
     program: PathBuf,
     is_release: bool,
     directory: PathBuf,
@@ -156,7 +157,7 @@ impl Machines {
         Ok(machines)
     }
 
-    /// Replaces the program of one node after another, and finalizes the upgrade.
+    /// Upgrades the nodes to `program` one after another, and finalizes the upgrade.
     pub(super) async fn upgrade(&mut self, program: &Path) -> Result<()> {
         self.program = program.to_owned();
         self.is_release = false;
@@ -334,7 +335,8 @@ impl Machines {
         Ok(())
     }
 
-    /// Fails if a process has exited for another reason than its removal.
+    /// Collects the processes that have exited. Fails if a process has exited for any reason other than its removal
+    /// from the cluster.
     pub(super) fn reap(&mut self) -> Result<()> {
         for node in self.all.iter_mut().filter_map(|machine| machine.node.as_mut()) {
             if let Some(process) = &mut node.process
@@ -350,7 +352,8 @@ impl Machines {
         Ok(())
     }
 
-    /// Asks the next node for its status. Fails if that status is older than one that was returned before.
+    /// Asks the ready nodes in turn for the membership status, one node per call. Fails if that status is older than
+    /// one that was returned before.
     pub(super) async fn membership(&mut self) -> Result<MembershipStatus> {
         let is_ready = |machine: &&Machine| machine.node.as_ref().is_some_and(|node| node.is_ready);
         self.turn += 1;

@@ -1,4 +1,4 @@
-//! A cluster under every checked workload, from its bootstrap to the verdict.
+//! A cluster that runs all workloads that have a checker, from its bootstrap to the verdict.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -24,7 +24,8 @@ use crate::{readback, wait};
 
 /// The tenant of scrapes, alerts and deltas. The history doesn't have their samples.
 const TENANT: &str = "monitored";
-/// The part of the load that the small writers and their queries make up.
+/// The samples per second that the base workload of small writers and their queries sends. Any higher rate is added as
+/// bulk load.
 const BASE_RATE: u64 = 800;
 /// The pause between two requests of a client that sends lines.
 const LINE_PAUSE: Duration = Duration::from_millis(400);
@@ -37,7 +38,7 @@ pub(super) struct Demand {
     pub(super) targets: u64,
     /// How many alerts are beginning or ending at any time.
     pub(super) alerts: u64,
-    /// Whether series are deleted and lines are sent too, which would distort a measurement.
+    /// Whether the run also deletes series and sends lines. Both would distort a measurement.
     pub(super) deletes: bool,
     pub(super) seed: u64,
 }
@@ -61,8 +62,8 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// Bootstraps a cluster of three nodes and starts the load. If the cluster begins on a release, it is upgraded
-    /// under load.
+    /// Bootstraps a cluster of three nodes and starts the load. If `programs.from` is set, the cluster begins on that
+    /// release and is upgraded under load.
     pub(super) async fn start(
         programs: &Programs,
         shape: Shape,

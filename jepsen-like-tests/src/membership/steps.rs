@@ -32,7 +32,7 @@ pub(super) enum Step {
     Copying,
     /// The new replica has been promoted, and the old one is leaving.
     Switching,
-    /// The placement has just lost the old replica, which is about to be erased.
+    /// The old replica has just been removed from the placement, and is about to be erased.
     Finished,
     /// The node has just ceased to be a member.
     Removed,
@@ -41,11 +41,12 @@ pub(super) enum Step {
 /// A node's role in a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Victim {
-    /// The node that a replica leaves, that is removed, or that a new node asks first.
+    /// The node that a replica moves away from, the node that is removed, or the member that a joining node contacts
+    /// first.
     Source,
     /// The node that gets the replica, or that joins.
     Target,
-    /// The leader of the group that moves. In steps without a move, it is the leader of the first shard.
+    /// The leader of the group whose replica moves. In steps without a move, it is the leader of the first shard.
     Leader,
     /// The leader of the meta group.
     MetaLeader,
@@ -75,7 +76,7 @@ impl Step {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Moment {
     pub(super) step: Step,
-    /// The group that moves.
+    /// The group whose replica moves, if the step belongs to a move.
     pub(super) group: Option<u32>,
     source: Option<u64>,
     target: Option<u64>,
@@ -121,7 +122,7 @@ impl Steps {
         }
     }
 
-    /// The steps that are under way in the next status.
+    /// Takes the next polled status, and returns the steps that are under way in it.
     pub(super) fn moments(&mut self, status: &MembershipStatus) -> Vec<Moment> {
         let mut before = std::mem::take(&mut self.moves);
         for moving in &status.moves {

@@ -61,8 +61,8 @@ fn come_back(machines: &Machines, node: u64, directory: &Path, data: &str) -> Re
     command.arg(format!("--join={}", members.join(",")));
     let log = directory.join(format!("comeback-with-{data}.log"));
     let mut process = Process::spawn(&format!("node {node}"), command, &log)?;
-    // The exit status differs. A node with an empty directory doesn't count as a removed member, and exits like any
-    // node that can't join.
+    // Expect a different exit status in each case. A node with an empty directory doesn't count as a removed member,
+    // and exits like any node that can't join.
     let expected = if data == "empty" { 1 } else { 3 };
     let failure = match process.wait(LIMIT) {
         Ok(status) if status.code() == Some(expected) && process.log_tail().contains(REMOVED) => None,

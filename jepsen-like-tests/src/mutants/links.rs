@@ -10,8 +10,8 @@ use crate::history::{FaultKind, Impairment, Link};
 use crate::nemesis::{self, context::FaultContext};
 use crate::workload::services::Services;
 
-/// Plays a scenario in which no other node can dial the leader of a shard, so that no node can serve as a relay to it
-/// either.
+/// Plays a scenario in which no other node can dial the leader of a shard. A relay doesn't help, because no relay can
+/// dial the leader either.
 pub(super) async fn undialled_leader(stage: &Stage) -> Result<()> {
     refuse(stage, |leader, link| link.to == leader).await
 }

@@ -1,5 +1,6 @@
-//! Tests of the tests. Each planted bug is run through the scenario that makes it visible, and has to be caught by the
-//! checker that is meant for it. Without a bug, the same scenarios must pass all checks.
+//! Tests that the checkers can detect bugs. Each planted bug, or *mutant*, is run through the scenario that makes it
+//! visible, and has to be caught by the checker that is meant for it. Without a bug, the same scenarios must pass all
+//! checks.
 //!
 //! The scenarios use real nodes. The bugs of the log and the store are run in the simulation as well.
 
@@ -59,9 +60,9 @@ impl Trial {
     }
 }
 
-/// The node with planted bugs.
+/// The name of the `quorate` binary that is built with planted bugs.
 pub const NODE: &str = "quorate-mutant";
-/// The simulation with planted bugs.
+/// The name of the simulation's binary that is built with planted bugs.
 pub const SIMULATION: &str = "sim-mutant";
 
 /// Returns the path of [`NODE`] or [`SIMULATION`], beside the running program. Fails if `make` has not built it. It is

@@ -1,4 +1,4 @@
-//! Planted bugs that are revealed by an operator's mistake or a full resource.
+//! Planted bugs that are revealed by an operator's mistake or by an exhausted resource, such as a full disk.
 
 use std::path::Path;
 
@@ -67,8 +67,8 @@ pub const OPERATED: &[Operated] = &[
     ),
     // The readiness check ignores whether the node has room for writes.
     ("ready_without_room", "disks-2-spans", &["two_decisions"]),
-    // If a follower with a full disk refuses entries, the leader doesn't treat that as a failure, and keeps those
-    // entries in its log.
+    // If a follower with a full disk refuses entries, the leader doesn't treat that as a failure, and so never purges
+    // those entries from its log.
     ("refusal_ends_stream_silently", "disks-1-samples", &["pinned_log"]),
     // A leader counts as working as long as its heartbeats are answered, even if it can't commit.
     (
@@ -76,7 +76,7 @@ pub const OPERATED: &[Operated] = &[
         "floor-and-death",
         &["slow_refusal"],
     ),
-    // A node with a full disk that is a little behind never gets the deletion that would free space on it.
+    // A node with a full disk that is a little behind never fetches the deletion that would free space on its disk.
     ("missed_removal_never_fetched", "little-behind-lines", &["stuck"]),
     // A flush begins although the disk has no space for it.
     ("flush_claims_no_space", "no-space-to-flush-samples", &["crashed"]),
@@ -94,7 +94,7 @@ pub const OPERATED: &[Operated] = &[
     ("full_store_frees_nothing", "store-full", &["remedy_refused"]),
 ];
 
-/// Plays the scenario of a bug, with the bug. `node` is `quorate-mutant`.
+/// Plays a bug's scenario with that bug enabled. `node` is the path of `quorate-mutant`.
 pub async fn operate(&(name, scenario, _): &Operated, node: &Path, seed: u64) -> Result<Trial> {
     let scenario = Scenario::named(scenario).with_context(|| format!("no scenario {scenario}"))?;
     let options = ScenarioOptions {

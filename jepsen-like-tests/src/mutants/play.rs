@@ -20,7 +20,7 @@ use crate::wait;
 use crate::workload::probes;
 use crate::workload::{RetentionWorkload, conclude, now_ms, read_kept, series_of};
 
-/// How long to wait for an event that happens only in some clusters.
+/// How long to wait for an event that may not happen, depending on whether a bug is planted.
 const PERHAPS: Duration = Duration::from_secs(8);
 /// The first writer number of the scenarios' own writes. The load's writers have lower numbers.
 const OWN_WRITER: u32 = 900;
@@ -72,12 +72,14 @@ pub(super) async fn play(stage: &Stage) -> Result<Extra> {
     Ok(extra)
 }
 
-/// Waits for an event that happens only in some clusters. It is no error if the event doesn't happen.
+/// Waits up to `PERHAPS` for an event that may not happen, depending on whether a bug is planted. It is no error if the
+/// event doesn't happen.
 async fn perhaps(what: &str, check: impl AsyncFnMut() -> Result<()>) {
     let _either = wait::until_async(what, PERHAPS, check).await;
 }
 
-/// Each batch is followed by another one with the same times and other values, which has to be refused.
+/// Writes pairs of batches. The second batch of a pair has the same timestamps as the first but different values, and
+/// has to be refused.
 async fn overwrites(stage: &Stage) -> Result<()> {
     let client = client_of_all(&stage.testbed.nodes()).connect()?;
     for number in 0..40 {
@@ -112,8 +114,8 @@ async fn power_cuts(stage: &Stage) -> Result<()> {
         for id in &ids {
             stage.testbed.disk_fault(*id, DiskFault::None)?;
         }
-        // A node that has lost committed entries never gets ready. The timeout makes the scenario fail promptly in that
-        // case.
+        // Use a timeout, so that the scenario fails promptly if a node has lost committed entries. Such a node never
+        // gets ready.
         let started = tokio::time::timeout(SETTLE, stage.start(&ids)).await;
         started.context("a node did not come back after the power cut")??;
     }
@@ -175,12 +177,13 @@ async fn deaf_leader(stage: &Stage) -> Result<()> {
         stage.testbed.cut(&between(leader, *other))?;
     }
     led_by_another(stage, &others, leader).await?;
-    // Clients write to both sides of the partition.
+    // Let clients write to both sides of the partition for a while.
     stage.acknowledged(150).await
 }
 
-/// Writes one probe at a time, and reads from the nodes in turn meanwhile. There is no other load, because under load
-/// the slowly applying followers would always lag, and the bug needs a follower that has applied more than its leader.
+/// Writes one probe at a time, and reads from the nodes in turn meanwhile. There is no other load. The bug needs a
+/// follower that has applied more than its leader. But it also makes replicas apply slowly, so under load the followers
+/// would always lag.
 async fn reads_in_turn(stage: &Stage) -> Result<()> {
     for number in 0..80 {
         let reads = async {
@@ -320,7 +323,7 @@ async fn crash(stage: &Stage, id: u64, point: &str) -> Result<()> {
     Ok(())
 }
 
-/// Makes a node die in its third flush, which is the second flush of one shard.
+/// Makes a node crash in its third flush. The cluster has two shards, so this is the second flush of one of them.
 ///
 /// If that shard's first flush purged too much of the log, the purged entries are now lost, because no flush has them
 /// yet. Syncs are slow, so that many entries are applied while a flush runs.
@@ -360,7 +363,7 @@ async fn wiped_disk_meets_straggler(stage: &Stage) -> Result<()> {
     stage.testbed.start_node(away)
 }
 
-/// Damages a node's log. The node may refuse to start, and then gets an empty disk, as its message advises.
+/// Corrupts a node's log. If the node then refuses to start, its disk is wiped, as its error message advises.
 async fn rotten_log(stage: &Stage) -> Result<()> {
     stage.acknowledged(300).await?;
     stage.testbed.kill(VICTIM)?;
@@ -379,7 +382,7 @@ async fn rotten_log(stage: &Stage) -> Result<()> {
     stage.start(&[VICTIM]).await
 }
 
-/// A node replays its log while its clock is an hour behind.
+/// Makes a node replay its log while its clock is an hour behind.
 async fn far_clock(stage: &Stage) -> Result<()> {
     stage.testbed.kill(VICTIM)?;
     stage.testbed.clock(
@@ -400,8 +403,9 @@ async fn far_clock(stage: &Stage) -> Result<()> {
     .await
 }
 
-/// Sends requests to a node that can't reach one of the leaders, so that one part of each request fails temporarily. In
-/// some requests, another part is refused permanently. Returns the batches that were given up because of a 400.
+/// Sends requests to a node that can't reach one of the leaders, so that one part of each request fails temporarily.
+/// The requests also have samples that are refused permanently. Returns the batches that got a 400, which a sender
+/// would not retry.
 async fn parts_fail(stage: &Stage) -> Result<Vec<Batch>> {
     let first = stage.leader_of(1).await?;
     let second = leader_of_2_elsewhere(stage).await?;
@@ -464,8 +468,8 @@ async fn many_series(stage: &Stage) -> Result<u64> {
     Ok(MAX_SERIES)
 }
 
-/// Repeats one query at a node, so that the node uses its query cache. Meanwhile it writes out-of-order samples.
-/// Returns how often a response lacked the sample that was written last.
+/// Repeats one query at a node, so that the node uses its query cache, and writes an out-of-order sample before each
+/// query. Returns how often a response lacked the sample that was just written.
 async fn late_samples(stage: &Stage) -> Result<u64> {
     const STEP_MS: i64 = 15_000;
     let client = client_of(&stage.node(VICTIM)?)?

@@ -36,7 +36,8 @@ pub(super) async fn parts_fail(stage: &Stage) -> Result<()> {
     finish(stage, Spans, load).await
 }
 
-/// Plays a scenario in which clients read from a node that is cut off from the other nodes, while those accept writes.
+/// Plays a scenario in which clients read from a node that is cut off from the other nodes, while the other nodes
+/// accept writes.
 pub(super) async fn cut_off(stage: &Stage) -> Result<()> {
     let load = start(stage, Spans).await?;
     for other in stage.others(1) {
@@ -67,7 +68,8 @@ pub(super) async fn crash_in_metrics(stage: &Stage) -> Result<()> {
     finish(stage, Spans, load).await
 }
 
-/// Lines are written, sent again, deleted, paged through and followed, and read back once they are flushed.
+/// Plays a scenario in which lines are written, resent, deleted, paged through and followed. They are read back once
+/// they are flushed.
 pub(super) async fn flushed_lines(stage: &Stage) -> Result<()> {
     let load = start(stage, Lines).await?;
     records::await_writes(Lines, &stage.recorder, 150, READY).await?;

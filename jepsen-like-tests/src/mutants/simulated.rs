@@ -1,5 +1,5 @@
-//! Planted bugs that the simulation has to catch. It runs only the log and the store, and goes through more crashes in
-//! a second than a real cluster does in minutes.
+//! Planted bugs that the simulation has to catch. The simulation runs only the log and the store, and goes through more
+//! crashes in a second than a real cluster does in minutes.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -33,9 +33,10 @@ const fn bug(name: &'static str, expected: &'static [&'static str]) -> Simulated
     Simulated { name, expected }
 }
 
-/// Every planted bug of the log and the store that the simulation can detect. It can't detect bugs that need a crash
-/// inside a call of the store (`meta_before_slab`, `snapshot_not_atomic`) or bit rot (`wal_checksum_skipped`). The bugs
-/// that also show on real nodes are explained at [`MUTANTS`](super::MUTANTS).
+/// The planted bugs of the Raft log and the series store that the simulation's ordinary seeds have to catch. The
+/// simulation can't detect bugs that need a crash inside a call of the store (`meta_before_slab`,
+/// `snapshot_not_atomic`) or bit rot (`wal_checksum_skipped`). The bugs that also show on real nodes are explained at
+/// [`MUTANTS`](super::MUTANTS).
 const SIMULATED: [Simulated; 31] = [
     // RFT-17: replication to an absent member doesn't resume when its node is back.
     bug("absent_member_not_woken", &["commit_not_applied"]),
@@ -89,7 +90,7 @@ const SIMULATED: [Simulated; 31] = [
     ),
     // RFT-17: a follower stays quiescent when node heartbeats stop.
     bug("quiescent_follower_sleeps_on", &["slow_failover", "not_live"]),
-    // RFT-17: a voter helps to unseat a leader that it has just confirmed in a node heartbeat.
+    // RFT-17: a voter votes for another candidate, although it has just confirmed the leader in a node heartbeat.
     bug("quiescent_voter_ignores_lease", &["leader_unseated"]),
     // RFT-17: node heartbeats continue for a leader that has work left and makes no progress.
     bug("quiescent_while_stuck", &["hung_disk_hidden"]),
@@ -128,7 +129,7 @@ const NETWORK_BUGS: [Simulated; 11] = [
     bug("late_heartbeat_ignored", &["unavailable", "leader_unseated"]),
     // AVL-2: a leader keeps its leadership although only its heartbeats get through, and no entries.
     bug("leader_stays_in_black_hole", &["unavailable"]),
-    // AVL-2: the preferred node gets the leadership back, however bad its links are.
+    // AVL-2: the preferred node gets the leadership back, no matter how bad its links are.
     bug(
         "leadership_swings_back",
         &["bad_leader", "leader_unseated", "unavailable"],
@@ -153,7 +154,7 @@ const RECORD_BUGS: [Simulated; 9] = [
     bug("span_block_not_synced", &["crashed"]),
     // TRC-5: the manifest leaves out the extension of a checkpoint.
     bug("span_checkpoint_extension_lost", &["wrong_checkpoint"]),
-    // TRC-5: the checkpoint of a deposed leader overwrites a more advanced one.
+    // TRC-5: the checkpoint of a deposed leader overwrites a checkpoint that is further ahead.
     bug("span_checkpoint_goes_back", &["wrong_checkpoint"]),
     // TRC-6: a compaction marks a deletion as done without erasing its spans.
     bug("span_deletion_lost_in_compaction", &["undeleted"]),
@@ -171,7 +172,7 @@ const RECORD_BUGS: [Simulated; 9] = [
 
 /// The planted bugs of the rules group, which has a simulation of its own among the tests of its crate.
 const RULER_BUGS: [Simulated; 9] = [
-    // An acknowledgement is confirmed before it is in the log.
+    // The acknowledgement of an alert is confirmed to the client before it is in the log.
     bug("acknowledged_before_commit", &["escalated_after_acknowledgement"]),
     // Under a new leader, the wait for an alert's escalation starts over.
     bug("escalation_wait_forgotten", &["not_escalated"]),
@@ -209,7 +210,8 @@ pub fn find_simulated(name: &str) -> Option<&'static Simulated> {
 /// same way on a slow machine and on a fast one.
 const SEEDS: u64 = 200;
 
-/// Runs seeds from the first on until a rule is broken. `program` is `sim-mutant`.
+/// Runs seeds in order until a rule is broken, up to `SEEDS` of them. `program` is the path of `sim-mutant`. A bug of
+/// the rules group is run by the ruler's tests instead.
 pub async fn simulate(bug: &Simulated, program: &Path, tests: &MutantTests) -> Result<Trial> {
     if let Some(file) = bug.test_file() {
         return simulate_ruler(bug, tests.command(file)?).await;

@@ -15,7 +15,7 @@ use crate::wait;
 use crate::workload::probes::Probes;
 use crate::workload::{Load, LoadOptions};
 
-/// How long a cluster may take to form, and to come back.
+/// How long a cluster may take to form, or to recover from a fault.
 pub(super) const READY: Duration = Duration::from_secs(90);
 /// How long the nodes may take to come back and to elect leaders.
 pub(super) const SETTLE: Duration = Duration::from_secs(25);
@@ -127,7 +127,8 @@ impl Stage {
         group.with_context(|| format!("node {node} has no shard {shard}"))
     }
 
-    /// The node that leads a shard, by its own status. The view of other nodes may be stale.
+    /// Waits for a node that reports itself as the leader of a shard, and returns it. The reports of other nodes are
+    /// ignored, because they may be stale.
     pub(super) async fn leader_of(&self, shard: u32) -> Result<u64> {
         wait::until_async(format_args!("a leader of shard {shard}"), READY, async || {
             for id in self.testbed.ids() {
@@ -151,8 +152,8 @@ impl Stage {
     }
 
     /// Refuses the dials from `from` to `to`, from `to` to the third node, and from the third node to `from`. Every
-    /// leader keeps a majority. Breaking only one link wouldn't be enough, because the leaders would then hand over to
-    /// the node that all others reach.
+    /// leader keeps a majority. Breaking only one link wouldn't make requests fail, because the leaders would then hand
+    /// over to the node that all others reach.
     pub(super) fn refuse_in_a_circle(&self, from: u64, to: u64) -> Result<()> {
         let third = self.others(from).into_iter().find(|id| *id != to);
         let third = third.context("there is no third node")?;

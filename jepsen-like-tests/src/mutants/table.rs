@@ -1,4 +1,4 @@
-//! The planted bugs that real nodes show, each with its scenario and the checker that has to catch it.
+//! The planted bugs that are tested on real nodes, each with its scenario and the checker that has to catch it.
 //! `docs/internals/planted-bugs.md` says how to run them.
 
 use crate::workload::{MONTHS_SETTINGS, records};
@@ -31,7 +31,7 @@ pub enum Scenario {
     DeafLeader,
     /// One reader asks node after node while a write is under way.
     ReadsInTurn,
-    /// A voter loses power just after it has voted, and then follows the leader that it voted out.
+    /// A voter loses power just after it has voted for a new leader, and then follows the old leader again.
     ForgottenVote,
     /// A node loses its disk and is filled from a snapshot.
     WipedDisk,
@@ -63,7 +63,7 @@ pub enum Scenario {
     FlushedLines,
     /// Dials to a leader are refused, while the leader's own dials work.
     UndialledLeader,
-    /// The dials of a node are refused, while those to it work.
+    /// A node's own dials are refused, while other nodes can still dial it.
     NodeCannotDial,
     /// Each node's dials to the next one are refused.
     RefusalsInACircle,
@@ -106,8 +106,8 @@ const fn mutant(name: &'static str, scenario: Scenario, expected: &'static str) 
     }
 }
 
-/// The planted bugs that real nodes show, each with the invariant that it breaks. If another safeguard would hide a
-/// bug, that safeguard is switched off too.
+/// The planted bugs that are tested on real nodes, each with the invariant that it breaks. If another safeguard would
+/// hide a bug, that safeguard is switched off too.
 pub const MUTANTS: [Mutant; 42] = [
     // ACK-1: the leader responds when the entry is in its own log.
     mutant("ack_before_quorum", Scenario::DeafLeader, "lost"),
@@ -203,9 +203,9 @@ pub const MUTANTS: [Mutant; 42] = [
     // LIN-2: parts don't have the fingerprint of their request, so a new line is lost if another request has an equal
     // one.
     mutant("line_salt_ignored", Scenario::FlushedLines, "line_lost"),
-    // LIN-2: every request gets a random fingerprint.
+    // LIN-2: every request gets a random fingerprint, so a resent request is stored twice.
     mutant("line_resend_doubled", Scenario::FlushedLines, "line_repeated"),
-    // LIN-3: the index of flushed lines lacks ids of 16 or more hexadecimal digits.
+    // LIN-3: the index of flushed lines leaves out words that are ids of 16 or more hexadecimal digits.
     mutant("line_index_lacks_ids", Scenario::FlushedLines, "line_lost"),
     // LIN-4: if a page ends among lines with the same stream and time, the next page skips the rest of those lines.
     mutant("line_cursor_skips_ties", Scenario::FlushedLines, "line_unfound"),
@@ -260,7 +260,8 @@ impl Scenario {
         settings
     }
 
-    /// Returns the number of data shards in the scenario's cluster. It is 1 where it matters which node leads.
+    /// Returns the number of data shards in the scenario's cluster. Scenarios that depend on which node leads have only
+    /// one shard.
     pub(super) fn shards(self) -> u32 {
         match self {
             Scenario::DeafLeader
@@ -277,7 +278,7 @@ impl Scenario {
         matches!(self, Scenario::WipedDisk | Scenario::CrashInInstall)
     }
 
-    /// Whether there is load from the start.
+    /// Whether the standard load of samples runs from the start. Some scenarios send their own load instead.
     pub(super) fn has_load(self) -> bool {
         let has_own = matches!(
             self,

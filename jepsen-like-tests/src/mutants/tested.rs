@@ -11,7 +11,8 @@ use tokio::process::Command;
 use super::{Findings, Tested, Trial};
 use crate::test_programs::{self, TestProgram, checkout};
 
-/// With these arguments, the tests share the libraries that were built for `quorate-mutant`.
+/// The Cargo arguments that build tests with planted bugs. With exactly these, the tests reuse the libraries that were
+/// built for `quorate-mutant`.
 const WITH_BUGS: [&str; 4] = [
     "--config=.cargo/mutants.toml",
     "--features=quorate-fault/mutants",
@@ -101,7 +102,8 @@ pub async fn run_test(&(name, file, test): &Tested, tests: &MutantTests, node: &
         clean.status.success() && printed.contains(" 1 passed"),
         "{test} doesn't pass without the bug: {errors}{printed}"
     );
-    // Otherwise a property test that catches the bug would write its seed into the checkout.
+    // Turn off proptest's failure files. A property test that catches the bug would otherwise write its seed into the
+    // checkout.
     command.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
     let began = Instant::now();
     let planted = command.env("QUORATE_MUTANT", name).output().await?;

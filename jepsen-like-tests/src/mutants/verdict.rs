@@ -24,7 +24,8 @@ const CONVERGE: Duration = Duration::from_secs(10);
 /// How long it may take to read a node.
 const READ: Duration = Duration::from_secs(12);
 
-/// Broken rules by the name of their checker, each with the most violations that a single read found.
+/// The broken rules, keyed by the name of their checker. Each has the highest number of violations that a single read
+/// found.
 #[derive(Debug, Default, Clone)]
 pub struct Findings(BTreeMap<String, u64>);
 

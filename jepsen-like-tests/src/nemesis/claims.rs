@@ -1,12 +1,13 @@
-//! Decides which faults may overlap. Each fault claims what it breaks, and waits while another one holds that claim.
+//! Decides which faults may overlap. Each fault *claims*, or locks, the resources that it breaks, and waits while
+//! another fault holds one of them.
 //!
 //! A fault gets all its claims at once. Conflicting requests are granted in the order of their arrival, so that a fault
-//! that needs every process (a power cut of all nodes) is not starved by many that need one.
+//! that needs every process (a power cut of all nodes) is not starved by many faults that need one process each.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Something that one fault at a time may break.
+/// A resource that only one fault at a time may break.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Claim {
     /// The process of a node, which is killed, stopped or paused.
@@ -96,7 +97,8 @@ impl Claims {
 }
 
 impl Table {
-    /// Grants the request with this ticket, unless an earlier request holds or waits for one of its claims.
+    /// Grants the request with this ticket, unless another request holds one of its claims, or an earlier request waits
+    /// for one. Returns whether it was granted.
     fn grant(&mut self, ticket: u64) -> bool {
         let Some(at) = self.entries.iter().position(|entry| entry.ticket == ticket) else {
             return false;
@@ -157,7 +159,7 @@ mod tests {
             while queued() < 2 {
                 std::thread::yield_now();
             }
-            // Node 2 is free, but reserved for the fault that waits.
+            // Node 2 is free, but can't be claimed, because the earlier request is waiting for it.
             assert!(claims.take(vec![Claim::Process(2)], NOW).is_none());
             drop(one);
             assert!(waiting.join().unwrap());

@@ -1,5 +1,5 @@
-//! Faults of a clock, which is up to a year ahead or behind, or runs at the wrong speed. They hit one node at a time,
-//! so that the median of the cluster's clocks stays right and the node can detect its wrong clock.
+//! Faults in which a node's clock is up to a year ahead or behind, or runs at the wrong speed. They hit one node at a
+//! time, so that the median of the cluster's clocks stays right and the node can detect its wrong clock.
 
 use anyhow::Result;
 use rand::RngExt as _;
@@ -42,7 +42,8 @@ impl WrongClock {
         }
     }
 
-    /// Creates a fault in which a leader's clock runs fast or slow. Sometimes the clock that timers use does so too.
+    /// Creates a fault in which a leader's wall clock runs fast or slow. In half of the cases, the monotonic clock that
+    /// timers use drifts too.
     pub(super) fn drift(context: &FaultContext<'_>, rng: &mut StdRng) -> WrongClock {
         let rate = RATES.choose(rng).copied().unwrap_or(1.5);
         let monotonic_too = rng.random_bool(0.5);

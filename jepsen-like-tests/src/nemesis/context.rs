@@ -27,7 +27,7 @@ const STATUS: Duration = Duration::from_secs(1);
 const TRANSFER: Duration = Duration::from_secs(6);
 /// How long a node may take from its start until it is ready, while other faults go on.
 pub const BACK: Duration = Duration::from_secs(90);
-/// How long the other nodes may take to catch up before the data of a node is destroyed.
+/// How long nodes may take to catch up, for example before the data of another node is destroyed.
 const COMPLETE: Duration = Duration::from_secs(90);
 /// How long reading all that a node stores may take.
 const RESCAN: Duration = Duration::from_secs(60);
@@ -37,9 +37,9 @@ const KEPT_ENTRIES: u64 = 512;
 /// Everything that faults share.
 #[derive(Debug)]
 pub struct FaultContext<'a> {
-    /// Where the nodes live.
+    /// The testbed in which the nodes run.
     pub testbed: &'a Testbed,
-    /// Where faults are noted.
+    /// The recorder of the history, in which faults are recorded.
     pub recorder: Recorder,
     /// The claims of the running faults.
     pub claims: Claims,
@@ -101,7 +101,7 @@ impl<'a> FaultContext<'a> {
         self.testbed.ids()
     }
 
-    /// All node ids but some.
+    /// Returns the ids of all nodes except those in `than`.
     pub fn others(&self, than: &[u64]) -> Vec<u64> {
         self.ids().into_iter().filter(|id| !than.contains(id)).collect()
     }
@@ -127,18 +127,19 @@ impl<'a> FaultContext<'a> {
         Ok(self.runtime.block_on(client.transfer_leader(group, to))?)
     }
 
-    /// The shards that a node leads, by its own status. There are none if it does not respond.
+    /// Returns the shards that a node leads, according to its own status. The list is empty if the node doesn't
+    /// respond.
     pub fn led(&self, id: u64) -> Vec<Orphan> {
         self.status(id)
             .map_or_else(|_| Vec::new(), |status| led_by(&status, id))
     }
 
-    /// What several nodes lead.
+    /// Returns the shards that any of the nodes `ids` leads.
     pub fn led_by_any(&self, ids: &[u64]) -> Vec<Orphan> {
         ids.iter().flat_map(|id| self.led(*id)).collect()
     }
 
-    /// A node that leads some shard, by its own status, or any node if none responds.
+    /// Returns a random node that leads some shard according to its own status, or any node if no leader is found.
     pub fn some_leader(&self, rng: &mut StdRng) -> u64 {
         let mut ids = self.ids();
         ids.shuffle(rng);
@@ -204,7 +205,8 @@ impl<'a> FaultContext<'a> {
             .contains(&id)
     }
 
-    /// Starts a node and waits until it is ready, or has ended.
+    /// Starts a node and waits until it is ready, has exited, or reports that its data is damaged. In the last case,
+    /// the node is killed.
     pub fn start(&self, id: u64) -> Result<Started> {
         self.testbed.start_node(id)?;
         let started = wait::until(format_args!("node {id} to be ready"), BACK, || {
@@ -229,8 +231,8 @@ impl<'a> FaultContext<'a> {
     fn readiness(&self, id: u64) -> Result<Started> {
         let response = self.node(id)?.http_client(STATUS).get("/-/ready")?;
         let text = response.text();
-        // A node with damaged data keeps running, because some of its shards may be intact. Its readiness response says
-        // what the operator has to do.
+        // A node with damaged data keeps running, because some of its shards may be intact. It reports the damage in
+        // its readiness response, so treat that response as a refusal to start.
         if response.status == 503 && text.contains("is damaged") {
             return Ok(Started::Refused(text));
         }
@@ -238,7 +240,8 @@ impl<'a> FaultContext<'a> {
         Ok(Started::Ready)
     }
 
-    /// Starts a node whose data is intact. Fails if the node refuses to start.
+    /// Starts a node that is expected to have intact data. If the node refuses to start, this fails, unless an earlier
+    /// fault has damaged its disk. In that case, the disk is replaced.
     pub fn start_sound(&self, id: u64) -> Result<()> {
         match self.start(id)? {
             Started::Ready => Ok(()),
@@ -277,13 +280,13 @@ impl<'a> FaultContext<'a> {
     }
 
     /// Waits up to `aftermath` for a node to exit, because a recent error may take some time to stop the process. Then
-    /// restarts the node if it has exited. Once the node is up, it has to stay up.
+    /// restarts the node if it has exited. Any later exit counts as a crash.
     pub fn revive_after(&self, id: u64, aftermath: Duration) -> Result<()> {
         self.hold(aftermath, || !self.testbed.is_running(id));
         self.revive(id)
     }
 
-    /// Starts a node that a fault may have ended. Once it is up it has to stay up.
+    /// Restarts a node if a fault has ended its process. Any later exit counts as a crash.
     pub fn revive(&self, id: u64) -> Result<()> {
         if self.testbed.is_running(id) {
             self.must_be_up(&[id]);
@@ -329,7 +332,7 @@ impl<'a> FaultContext<'a> {
     /// of these nodes knew to be committed, and must name the same leader. All replicas must be voters.
     ///
     /// Each group then keeps a majority if one more node goes down. If every node holds every group, no data is lost
-    /// even if all other disks are.
+    /// even if the disks of all other nodes are destroyed.
     pub fn await_complete(&self, ids: &[u64]) -> Result<()> {
         // The status doesn't show the groups of spans and lines, so check readiness too. A node is ready only once it
         // is a voter in those groups and has caught up (IDS-6).
@@ -374,7 +377,7 @@ impl<'a> FaultContext<'a> {
         Ok(shards.map(|shard| (shard.group, shard.applied_index)).collect())
     }
 
-    /// Sleeps for the duration `hold` in small steps, and returns early once `ended` is true.
+    /// Sleeps for the duration `hold` in small steps, and returns early as soon as `ended` returns true.
     pub fn hold(&self, hold: Duration, mut ended: impl FnMut() -> bool) {
         const STEP: Duration = Duration::from_millis(20);
         let until = Instant::now() + hold;

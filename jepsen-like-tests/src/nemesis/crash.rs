@@ -15,10 +15,10 @@ use super::context::FaultContext;
 use super::damage::data_of;
 use super::fault::Fault;
 
-/// The crash points that every node passes repeatedly under load if its logs are small.
+/// The crash points that every node passes repeatedly under load, if it is configured to keep its logs small.
 ///
-/// They lie around a batch of the log writer, around applying an entry, at the steps of a flush up to the purge of the
-/// log, and after span metrics are written. At `log_before_sync`, the batch is already written.
+/// They are before and after a batch of the log writer, before and after applying an entry, at the steps of a flush up
+/// to the purge of the log, and after span metrics are written. At `log_before_sync`, the batch is already written.
 const UNDER_LOAD: [&str; 13] = [
     "log_before_write",
     "log_before_sync",
@@ -34,8 +34,8 @@ const UNDER_LOAD: [&str; 13] = [
     "purge_before",
     "span_metrics_before_mark",
 ];
-/// The crash points that are passed when an empty node is filled: while a snapshot is sent, and around the row that
-/// makes the snapshot take effect.
+/// The crash points that are passed while a node with an empty disk is rebuilt: while a snapshot is sent, and before
+/// and after the write of the row that makes the snapshot take effect.
 const WHILE_FILLED: [&str; 3] = [
     "snapshot_half_read",
     "install_before_switch",
@@ -62,7 +62,7 @@ pub(super) struct CrashPoint {
     /// The file that names the crash point.
     file: PathBuf,
     ids: Vec<u64>,
-    /// The node that comes back without its data, if the crash point needs one.
+    /// The node that is restarted without its data or its identity, if the crash point can only be reached that way.
     filled: Option<u64>,
     died: Vec<u64>,
 }
@@ -124,7 +124,7 @@ impl Fault for CrashPoint {
             }
             context.testbed.start_node(id)?;
         }
-        // Rename it into place, so that no node reads half a name.
+        // Rename the file into place, so that no node reads a partly written name.
         let draft = self.file.with_extension("draft");
         std::fs::write(&draft, self.point)?;
         Ok(std::fs::rename(&draft, &self.file)?)

@@ -1,8 +1,8 @@
 //! Faults that destroy data: a torn log, flipped bits, a new disk.
 //!
 //! Only one of the three nodes may be without its data at a time. So the victim goes down first, and its data is
-//! destroyed only once the other nodes have caught up. The claim on data is held until the victim has caught up again
-//! too.
+//! destroyed only after the other nodes have caught up. The fault holds `Claim::Data` until the victim has caught up
+//! again too.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -172,7 +172,8 @@ pub(super) fn data_of(victim: u64) -> Vec<Claim> {
         Claim::Process(victim),
         Claim::Majority,
         Claim::Disk(victim),
-        // The other nodes have to catch up, so they must reach each other, and the returning node must reach them.
+        // Also claim the cuts. The other nodes have to catch up, so they must reach each other, and the returning node
+        // must reach them.
         Claim::Cuts,
     ]
 }
@@ -189,7 +190,7 @@ fn replica_ids(context: &FaultContext<'_>, node: u64) -> Vec<u64> {
         .collect()
 }
 
-/// Makes a node read everything that it stores.
+/// Makes a node read everything that it stores. Returns a description of whether the node came across the damage.
 fn rescan(context: &FaultContext<'_>, id: u64) -> &'static str {
     match context.rescan(id) {
         Ok(()) => "not met when everything was read, new disk",
@@ -197,8 +198,8 @@ fn rescan(context: &FaultContext<'_>, id: u64) -> &'static str {
     }
 }
 
-/// A fault in which a node with an empty disk is killed while it receives snapshots. During the second attempt, the
-/// sender is killed.
+/// A fault in which a node with an empty disk is killed while it receives snapshots. When the node receives them again
+/// after its restart, the sender is killed.
 pub(super) struct InterruptedSnapshot {
     victim: u64,
     others: Vec<u64>,
