@@ -245,7 +245,7 @@ impl Fault for InterruptedSnapshot {
     }
 
     fn claims(&self) -> Vec<Claim> {
-        // Senders are killed as well.
+        // Also claim the processes of the other nodes, because a sender of snapshots is killed too.
         let senders = self.others.iter().map(|id| Claim::Process(*id));
         data_of(self.victim).into_iter().chain(senders).collect()
     }

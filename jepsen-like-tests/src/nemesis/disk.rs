@@ -20,8 +20,8 @@ const AFTERMATH: Duration = Duration::from_secs(3);
 /// A disk without space.
 pub(super) struct Full {
     victim: u64,
-    /// How many bytes are left free. Below the reserve a node refuses writes. With no free bytes it can't write its
-    /// log, and exits.
+    /// The number of bytes that are left free. With less than its reserve, a node refuses writes. With no free bytes it
+    /// can't write its log, and exits.
     leave_bytes: u64,
     claims: Vec<Claim>,
 }

@@ -12,7 +12,7 @@ use crate::history::Impairment;
 
 /// One fault, with its victims chosen. It begins, lasts, and is undone.
 pub(super) trait Fault: Send {
-    /// The nodes it hits.
+    /// Returns the nodes that the fault hits.
     fn victims(&self) -> Vec<u64>;
 
     /// Details besides the kind and the victims.
@@ -42,7 +42,7 @@ pub(super) trait Fault: Send {
         Ok(())
     }
 
-    /// Whether the fault had a measurable effect. If not, it doesn't count as fired.
+    /// Whether the fault had a measurable effect. A fault without one doesn't count as injected.
     fn had_effect(&self) -> bool {
         true
     }
@@ -52,8 +52,8 @@ pub(super) trait Fault: Send {
 }
 
 /// Returns the claims of a fault that stops the processes of some nodes. Three times out of four they include
-/// `Claim::Majority`, which keeps a majority running. The rest of the time, the fault may overlap with others that stop
-/// processes.
+/// `Claim::Majority`, which keeps a majority running. Without that claim, the fault may overlap with other faults that
+/// stop processes.
 pub(super) fn processes(victims: &[u64], rng: &mut StdRng) -> Vec<Claim> {
     let mut claims: Vec<Claim> = victims.iter().map(|id| Claim::Process(*id)).collect();
     if rng.random_ratio(3, 4) {

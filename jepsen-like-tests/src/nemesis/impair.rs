@@ -102,12 +102,13 @@ impl Impair {
         )
     }
 
-    /// Random directions lose all packets, or refuse dials.
+    /// Creates a fault in which random directed links lose all packets, or refuse dials.
     pub(super) fn directed_cuts(context: &FaultContext<'_>, rng: &mut StdRng) -> Impair {
         Impair::new(random_cuts(&context.ids(), rng), rng.random())
     }
 
-    /// A leader restarts without discovery, so it knows no target.
+    /// Creates a fault in which a leader restarts while it can't reach the discovery server, so that it knows no scrape
+    /// targets.
     pub(super) fn no_discovery(context: &FaultContext<'_>, rng: &mut StdRng) -> Impair {
         let victim = context.some_leader(rng);
         Impair {
@@ -145,7 +146,7 @@ pub fn random_cuts(nodes: &[u64], rng: &mut StdRng) -> Vec<Impairment> {
     cut.into_iter().map(sort).collect()
 }
 
-/// The links to some leader.
+/// Returns the links from all other nodes to a random leader.
 fn inbound_links(context: &FaultContext<'_>, rng: &mut StdRng) -> Vec<Link> {
     let to = context.some_leader(rng);
     let others = context.others(&[to]).into_iter();

@@ -103,7 +103,7 @@ impl Fault for KillAll {
     }
 }
 
-/// SIGTERM to one node after another; each is back before the next one goes.
+/// A fault that stops one node after another with SIGTERM. Each node is ready again before the next one is stopped.
 pub(super) struct RollingRestart {
     ids: Vec<u64>,
     /// The nodes that could not answer all their requests before they stopped, for example because they couldn't reach

@@ -1,4 +1,4 @@
-//! Leaders that are moved on purpose, many times a second.
+//! A fault that transfers leadership many times a second.
 
 use std::time::Duration;
 

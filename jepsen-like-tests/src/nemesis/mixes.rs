@@ -10,11 +10,11 @@ use crate::testbed::Wire;
 pub struct Mix {
     /// The name in `--mixes` and in the results.
     pub name: &'static str,
-    /// The kinds; each has to fire at least once.
+    /// The kinds of faults. Each has to be injected at least once.
     pub kinds: &'static [FaultKind],
-    /// How many faults may overlap.
+    /// The maximum number of faults that run at the same time. Each *lane* is a thread that runs one fault at a time.
     pub lanes: usize,
-    /// The kind of network between the nodes. Only a switch can delay, lose, duplicate and reorder packets.
+    /// The kind of network between the nodes. Only `Wire::Switch` can delay, lose, duplicate and reorder packets.
     pub wire: Wire,
     /// Whether flushes are frequent and logs small. The entries that a node has missed are then soon purged from the
     /// other nodes' logs, so that it needs a snapshot.
@@ -24,7 +24,8 @@ pub struct Mix {
     /// Whether the load consists of months of short-lived series with a changing retention, instead of many current
     /// samples.
     pub months: bool,
-    /// Whether the cluster has a store, to which backups move old samples, spans and lines all the time.
+    /// Whether the cluster has a store, and continually runs backups that move old samples, spans and lines to the
+    /// archive in that store.
     pub archive: bool,
     /// If it is `Some(n)`, availability is checked, and every nth fault runs alone and lasts long enough for that.
     pub lasting_every: Option<u64>,
@@ -37,7 +38,7 @@ impl Mix {
     }
 }
 
-/// One fault at a time, all of one kind, for undisturbed measurements.
+/// The number of lanes for mixes whose faults must not overlap, so that each is measured undisturbed.
 const ALONE: usize = 1;
 const OVERLAP: usize = 3;
 const GAP: Duration = Duration::from_millis(2_500);
@@ -244,7 +245,8 @@ pub const AVAILABILITY: Mix = Mix {
     )
 };
 
-/// Retention, backfill, deletions and a limit of series, while replicas die, fall behind and are filled by snapshots.
+/// The mix that tests retention, backfill, deletions and a series limit, while replicas die, fall behind and are
+/// rebuilt from snapshots.
 pub const MONTHS: Mix = Mix {
     lanes: 2,
     months: true,
@@ -276,7 +278,7 @@ pub const CRASH_POINTS: Mix = Mix {
 pub const ARCHIVE: Mix = Mix {
     lanes: 2,
     archive: true,
-    // Backups need some time without faults.
+    // Use long pauses, because backups need some time without faults.
     max_gap: Duration::from_secs(6),
     ..mix(
         "archive",

@@ -2,9 +2,9 @@
 //!
 //! A [`plan`] says which fault comes next, and a [`mixes::Mix`] says which kinds of faults go together. A [`Nemesis`]
 //! has several lanes, which are threads that run one fault at a time. A lane takes the next fault of the plan, chooses
-//! its victims, waits until no other fault holds what it needs ([`claims`]), and runs the fault to its end. A fault
-//! repairs what it broke when it ends. When all lanes have ended, each kind of fault that has had no effect is tried
-//! again.
+//! its victims, waits until no other fault holds the resources that it needs ([`claims`]), and runs the fault to its
+//! end. A fault repairs what it broke when it ends. When all lanes have ended, each kind of fault that has had no
+//! effect is tried again. Such a retry is called a *redraw*.
 
 pub mod claims;
 pub mod context;
@@ -78,8 +78,8 @@ pub struct Injected {
 }
 
 impl<'a> Nemesis<'a> {
-    /// Creates a nemesis. After `duration`, it only begins faults whose kind has had no effect yet. Once `stop` is set,
-    /// it begins no more faults.
+    /// Creates a nemesis. After `duration`, it only finishes the first round of the plan and retries the kinds that
+    /// have had no effect. Once `stop` is set, it begins no more faults.
     pub fn new(
         context: &'a FaultContext<'a>,
         mix: Mix,
@@ -166,7 +166,7 @@ impl<'a> Nemesis<'a> {
         self.stop.load(Ordering::Relaxed) || (Instant::now() >= self.deadline && !is_required)
     }
 
-    /// Chooses victims, waits until they are free, and injects the fault.
+    /// Chooses victims, waits for the fault's claims, and injects the fault.
     fn run_fault(&self, planned: &Planned) -> Result<()> {
         let mut rng = StdRng::seed_from_u64(planned.seed);
         for choice in 1..=CHOICES {
@@ -285,7 +285,7 @@ pub fn impair_and_restart(
     seed: u64,
 ) -> Result<()> {
     let planned = Planned {
-        // The length of the history is a number that no earlier fault has.
+        // Use the length of the history as the fault's id, because no earlier fault can have that id.
         number: context.recorder.len() as u64,
         kind,
         gap: Duration::ZERO,
@@ -334,7 +334,8 @@ pub fn count_elections(
     })
 }
 
-/// Whether the victims of this kind all stop leading as soon as it begins.
+/// Whether a fault of this kind ends the processes of its victims as soon as it begins, so that they lose their
+/// leaderships.
 fn ends_processes(kind: FaultKind) -> bool {
     matches!(
         kind,
@@ -350,7 +351,7 @@ fn ends_processes(kind: FaultKind) -> bool {
     )
 }
 
-/// A fault of a kind, with victims.
+/// Creates a fault of a kind, and chooses its victims.
 fn choose(kind: FaultKind, context: &FaultContext<'_>, rng: &mut StdRng) -> Result<Box<dyn Fault>> {
     use FaultKind as Kind;
     Ok(match kind {

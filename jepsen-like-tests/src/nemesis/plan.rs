@@ -1,4 +1,4 @@
-//! What will be broken, for how long and in which order: all of it from one seed.
+//! The plan of which faults are injected, for how long and in which order. It is derived entirely from one seed.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -11,8 +11,8 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::mixes::Mix;
 use crate::history::FaultKind;
 
-/// The duration of a lasting fault, in milliseconds. It covers the recovery period, plus more time than a request may
-/// take.
+/// The duration of a lasting fault, which is one during which availability is checked, in milliseconds. It covers the
+/// recovery period, plus more time than a request may take.
 const LASTING_MS: RangeInclusive<u64> = 22_000..=28_000;
 
 /// The maximum number of retries for a kind of fault that has had no effect.
@@ -73,8 +73,8 @@ impl Plan {
         }
     }
 
-    /// Draws another fault of a kind that is missing in `fired`. Returns `None` once each such kind has had
-    /// [`MAX_REDRAWS`].
+    /// Plans another fault of a kind that is missing in `fired`. Returns `None` if every kind has fired, or has already
+    /// been retried [`MAX_REDRAWS`] times.
     pub fn redraw(&mut self, fired: &BTreeMap<FaultKind, u64>) -> Option<Planned> {
         let has_redraws_left = |kind| self.redraws.get(kind).is_none_or(|count| *count < MAX_REDRAWS);
         let mut kinds = self.mix.kinds.iter();
@@ -143,9 +143,10 @@ fn hold_ms(kind: FaultKind) -> RangeInclusive<u64> {
         FaultKind::HungDisk => 500..=6_000,
         FaultKind::TornLogTail | FaultKind::BitRot | FaultKind::WipedDisk => 0..=1_500,
         FaultKind::InterruptedSnapshot | FaultKind::RollingRestart | FaultKind::CrashPoint => 0..=500,
-        // The fault must last long enough for two checks, a second apart, to see the wrong clock or the full disk.
+        // The fault must last long enough for two of the node's own checks, which are a second apart, to see the wrong
+        // clock or the full disk.
         FaultKind::ClockForward | FaultKind::ClockBack | FaultKind::DiskFull => 1_500..=8_000,
-        // The store is silent for two thirds of this time, which is longer than a request may take.
+        // The store doesn't respond for two thirds of this time, which is longer than a request may take.
         FaultKind::StoreAway => 18_000..=24_000,
         FaultKind::SlowStore | FaultKind::LostResponses => 4_000..=12_000,
         _ => 1_000..=8_000,

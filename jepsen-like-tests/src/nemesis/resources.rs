@@ -49,7 +49,7 @@ impl Fault for NoFiles {
     }
 
     fn begin(&mut self, context: &FaultContext<'_>) -> Result<()> {
-        // The node may exit if it can't open a file that it needs for a flush.
+        // Allow the node to exit, which it may do if it can't open a file that it needs for a flush.
         context.will_be_down(&[self.victim]);
         let open = context.testbed.open_files(self.victim)?;
         context.testbed.limit_files(self.victim, open + self.spare)
@@ -99,7 +99,7 @@ impl Fault for NoMemory {
     }
 
     fn begin(&mut self, context: &FaultContext<'_>) -> Result<()> {
-        // The node may exit if it can't get the memory that it needs.
+        // Allow the node to exit, which it may do if it can't get the memory that it needs.
         context.will_be_down(&[self.victim]);
         context.testbed.limit_memory(self.victim, self.headroom_bytes)
     }

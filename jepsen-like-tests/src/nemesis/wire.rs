@@ -21,7 +21,7 @@ pub(super) struct Disturb {
 }
 
 impl Disturb {
-    /// Packets take up to a third of an election timeout longer.
+    /// Creates a fault that delays packets by up to about a third of an election timeout.
     pub(super) fn delay(context: &FaultContext<'_>, rng: &mut StdRng) -> Disturb {
         let delay_ms = rng.random_range(5..=80);
         let jitter_ms = rng.random_range(0..=40);

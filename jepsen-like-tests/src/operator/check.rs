@@ -14,11 +14,12 @@ use crate::{process, readback, wait};
 
 /// The exit status of a node that refuses to continue. Any other exit is a crash.
 const REFUSAL: &str = "exit status: 1";
-/// The message of a node that has the only copy of some samples.
+/// A part of the message that a node logs if it has the only copy of some samples.
 const ONLY_COPY: &str = "acknowledged writes: node";
-/// The message of a new cluster that serves nothing until the node with an old disk is stopped.
+/// A part of the message with which a newly bootstrapped cluster refuses to serve, because a node with a disk of the
+/// old cluster is still running.
 const SECOND_CLUSTER: &str = "has bootstrapped a second cluster";
-/// How many characters of a report are kept.
+/// The maximum number of characters that are kept of a node's report.
 const REPORT_CHARS: usize = 300;
 
 /// Checks a mistake and repairs it. An error means that there is no verdict.
@@ -63,8 +64,9 @@ pub(super) fn check_and_repair(
         ended.contains(id) || has_yielded(&waiting) || (!serving.is_empty() && !serving.contains(id))
     };
     let mut out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
-    // Sort the node with the only copy last, so that it gets the empty disk. Two nodes with old data may find each
-    // other a moment before that node starts. It then can't work with them, even if its data is accepted.
+    // Sort the node with the only copy last, so that it gets the empty disk. Two nodes with old data may have found
+    // each other a moment before that node started. It then can't work with them, even if its data is accepted with
+    // `accept-rollback`.
     out.sort_by_key(|id| stage.logged(*id).is_ok_and(|log| log.contains(ONLY_COPY)));
     if out.len() > 1 && !mistake.is_rollback {
         // Skip the repair. A majority has lost files and has reported that, and only a backup would help.
@@ -89,8 +91,8 @@ fn look(stage: &mut Stage, readings: &mut Vec<Reading>) -> Result<Vec<(u64, Stri
     let waiting = settle(stage);
     let ids = serving(stage, &waiting);
     ids.iter().try_for_each(|id| stage.write_again_through(*id))?;
-    // Read all nodes twice, so that for any two nodes, each is read after the other. Ignore errors, because a node may
-    // still exit.
+    // Read all nodes twice, so that every node is read at least once after every other node. Ignore errors, because a
+    // node may still exit.
     readings.extend(ids.iter().chain(&ids).filter_map(|id| stage.read(*id, None).ok()));
     Ok(if waiting.is_empty() {
         settle(stage)
@@ -103,15 +105,15 @@ fn has_yielded(waiting: &[(u64, String)]) -> bool {
     waiting.iter().any(|(_, why)| why.contains(SECOND_CLUSTER))
 }
 
-/// Returns the nodes that are running and not in `waiting`, or no nodes if those are not a majority.
+/// Returns the nodes that are running and not in `waiting`. The list is empty if those nodes are not a majority.
 fn serving(stage: &Stage, waiting: &[(u64, String)]) -> Vec<u64> {
     let serves = |id: &u64| stage.testbed.is_running(*id) && waiting.iter().all(|(own, _)| own != id);
     let ids: Vec<u64> = NODES.into_iter().filter(serves).collect();
     if ids.len() < 2 { Vec::new() } else { ids }
 }
 
-/// Waits until each node has exited, or is ready and responds. Returns the nodes that do neither in time, each with the
-/// reason.
+/// Waits until each node has exited, or is ready and responds. It stops waiting early if a majority has exited, or if a
+/// second cluster refuses to serve. Returns the running nodes that don't serve, each with the reason.
 fn settle(stage: &Stage) -> Vec<(u64, String)> {
     let mut waiting = Vec::new();
     let _late = wait::until("the nodes to settle", WAIT_LIMIT, || {
@@ -196,8 +198,9 @@ fn repair(stage: &mut Stage, out: &[u64]) -> Result<()> {
     stage.write_for_a_while()
 }
 
-/// Removes the `YIELDED` files of the nodes that are not in `out`, so that the second cluster serves. The removal is
-/// repeated, because a node recreates its file as long as it has had recent contact with a node in `out`.
+/// Makes the second cluster serve, by removing the `YIELDED` files of the nodes that are not in `out`. A node doesn't
+/// serve while that file exists. The removal is repeated, because a node recreates the file as long as it has had
+/// recent contact with a node in `out`.
 fn keep_second_cluster(stage: &Stage, out: &[u64]) -> Result<()> {
     wait::until("the nodes to stop yielding", WAIT_LIMIT, || {
         for id in NODES
@@ -220,7 +223,7 @@ fn keep_second_cluster(stage: &Stage, out: &[u64]) -> Result<()> {
 fn check_repaired(stage: &mut Stage, mut allowance: Allowance, result: &mut ScenarioResult) -> Result<()> {
     let until_us = stage.recorder.now_us();
     allowance.if_reported = allowance.if_reported.map(|span| Span { until_us, ..span });
-    // The report was already checked before the repair.
+    // Don't require a report again. That was already checked before the repair.
     allowance.needs_report = false;
     stage.note("repaired");
     NODES

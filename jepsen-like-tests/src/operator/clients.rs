@@ -15,8 +15,8 @@ use crate::workload::{conclude, series_of};
 
 /// How long one read or write may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause between the first readings of one node. It doubles after every eighth reading, because each reading is
-/// checked against each sample.
+/// The initial pause between two readings of one node. It doubles after every eighth reading, up to 64 times its
+/// length. That limits the number of readings, each of which is checked against every sample.
 const PAUSE: Duration = Duration::from_millis(400);
 
 /// Readers that repeatedly read a few series from every node. They catch a node that gives a wrong response even if the

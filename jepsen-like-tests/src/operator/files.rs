@@ -113,7 +113,8 @@ fn listed(folder: &Path, wanted: impl Fn(&Path) -> bool) -> Result<Vec<PathBuf>>
     Ok(paths)
 }
 
-/// The offsets at which the records of a segment end: docs/reference/formats.md, "Journal".
+/// Returns the offsets at which the records of a segment end. The format is described under "Journal" in
+/// docs/reference/formats.md.
 fn record_ends(segment: &[u8]) -> Vec<usize> {
     const WHOLE: u8 = 1;
     const LAST: u8 = 4;

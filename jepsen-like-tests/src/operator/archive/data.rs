@@ -31,7 +31,7 @@ pub(super) type Found = BTreeMap<u64, u64>;
 impl Kind {
     pub(super) const ALL: [Kind; 3] = [Kind::Samples, Kind::Spans, Kind::Lines];
 
-    /// How much a read returns of a whole batch.
+    /// Returns the number of samples, traces or lines that a read returns for a complete batch.
     pub(super) fn batch_size(self) -> u64 {
         match self {
             Kind::Samples => SERIES * AGES_DAYS.len() as u64,
@@ -40,7 +40,7 @@ impl Kind {
         }
     }
 
-    /// Returns the name of the kind's local retention, and its shortest value.
+    /// Returns the name of the setting for this kind's local retention, and the shortest value of that setting.
     pub(super) fn local_retention(self) -> (&'static str, &'static str) {
         match self {
             Kind::Samples => ("local_retention", "1d"),

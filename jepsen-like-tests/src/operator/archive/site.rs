@@ -1,4 +1,4 @@
-//! The nodes and the stores of a sequence. The nodes run on loopback, so it needs no testbed.
+//! The nodes and the stores of a sequence. The nodes run on loopback, so a sequence needs no testbed.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -134,7 +134,8 @@ impl Site {
         self.restart_all(once)
     }
 
-    /// Kills all nodes, and starts them with the present `store.url` and with empty caches.
+    /// Kills all nodes, starts them with the current `store.url` and with empty caches, and waits until they are ready.
+    /// The flags in `once` apply only to this start.
     pub(super) fn restart_all(&mut self, once: &[String]) -> Result<()> {
         self.start_all(once)?;
         self.await_ready()
@@ -173,8 +174,8 @@ impl Site {
         server.start(program, &flags)
     }
 
-    /// Returns a neighbour with an empty disk. A neighbour has the id of the first member, but is not a part of the
-    /// cluster.
+    /// Returns a neighbour with an empty disk. A neighbour is a node that has the id of the first member, but is not a
+    /// part of the cluster.
     pub(super) fn new_neighbour(&mut self) -> Result<Server> {
         self.starts += 1;
         let directory = self.store.directory().join(format!("neighbour-{}", self.starts));

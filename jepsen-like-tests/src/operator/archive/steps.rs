@@ -14,7 +14,7 @@ pub(super) enum Obstacle {
     Manifest,
 }
 
-/// How an operator overrules the refusal of a store.
+/// How an operator overrides the cluster's refusal to write backups to a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Overruling {
     /// `quorate backup create --take-over`.
@@ -57,9 +57,9 @@ pub(super) enum Step {
     /// A bit flips in the object with this number. The store is read, copied and checked, and then the object is
     /// repaired.
     Damage(usize),
-    /// Deletes all backups that can be deleted, including the last backups of former histories.
+    /// Deletes all backups but the newest, including the last backups of former histories.
     DeleteBackups,
-    /// Lets the schedule make backups, which are thinned.
+    /// Lets the schedule make backups until one of them has been pruned.
     Thin,
     /// Lets days pass with one backup each day, until the collector has deleted every object that it is allowed to.
     PassDays(Request),
@@ -89,7 +89,8 @@ pub(super) enum Step {
     MixKeys,
     /// Data becomes due for archiving while the first node uses the store, and the others use a copy of it.
     SplitStores,
-    /// A copy of a data directory is read as the manual says, and then gets the cluster's `store.url`.
+    /// A node is started on a copy of a data directory and read, as the manual describes. Then it gets the cluster's
+    /// `store.url`, and must not be able to make a backup there.
     ReadOldDirectory,
 }
 
@@ -136,8 +137,8 @@ impl Sequence {
                 Step::Archive,
             ],
             Script::Neighbours => return Sequence::with_neighbours(),
-            // Later backups rewrite the archived days. So once the restored backup is deleted, no backup names the
-            // items that the restored cluster uses.
+            // In this script, later backups rewrite the archived days. So once the restored backup is deleted, no
+            // backup refers to the items that the restored cluster uses.
             Script::RestoredBackupDeleted => vec![
                 Step::Write,
                 SET_ALL,
@@ -178,8 +179,8 @@ impl Sequence {
         }
     }
 
-    /// Returns a random sequence. It begins by archiving data. In the end the collector runs, and the store alone has
-    /// to be enough for a restore.
+    /// Returns a random sequence. It begins by archiving data. In the end, the collector deletes unreferenced objects,
+    /// and the store alone has to be enough for a restore.
     fn random(seed: u64) -> Sequence {
         let mut rng = StdRng::seed_from_u64(seed);
         let nodes = if rng.random_ratio(1, 3) { 3 } else { 1 };

@@ -18,13 +18,13 @@ const FLOOD_REQUESTS: usize = 40;
 const DEFICIT_BYTES: u64 = 4 * MIB;
 /// An amount of free space that is smaller than the flood's data in any group, so that no flush fits.
 const TOO_LITTLE_TO_FLUSH_BYTES: u64 = 6 * MIB;
-/// A headroom that is several times the disk limit of a signal.
+/// An amount of free space above the reserve that is several times the disk limit of a signal.
 const SMALL_HEADROOM_BYTES: u64 = 96 * MIB;
-/// A number of requests that is larger than a node with a full disk still accepts, so that the node falls behind.
+/// The number of requests after which a node with a full disk has stopped accepting entries, and has fallen behind.
 const REQUESTS_TO_FALL_BEHIND: usize = 16;
-/// A number of entries that is larger than a leader keeps for a lagging follower.
+/// A number of entries that exceeds the number that a leader keeps for a lagging follower.
 const ENTRIES_TO_PURGE: usize = 700;
-/// An amount of free space that is half of the disk floor.
+/// An amount of free space that is half of the disk floor. Below the floor, a node stores no entries at all.
 const BELOW_FLOOR_BYTES: u64 = RESERVE_BYTES / 8;
 /// The time without newly freed space after which a node is assumed to have nothing left to trim. A node that is low on
 /// disk space trims its logs every second.
@@ -119,7 +119,8 @@ fn leave_behind_for_good(site: &Site, flood: &mut Flood) -> Result<()> {
     fill_for_good(site, 3, RESERVE_BYTES - DEFICIT_BYTES)
 }
 
-/// Checks that the other nodes purge the entries that node 3 lacks because its disk is full, just as if it were dead.
+/// Checks that the other nodes purge the entries that node 3 lacks because its disk is full, just as they would if node
+/// 3 were dead.
 fn check_purges(site: &Site, flood: &mut Flood) -> Result<()> {
     let group = match flood.signal {
         Signal::Samples => 1,
@@ -198,7 +199,8 @@ pub(super) fn one_is_a_little_behind(judge: &mut Judge<'_>, flood: &mut Flood) -
     Ok(())
 }
 
-/// Node 3 is full and behind, and node 1 dies. The two others can still delete.
+/// Plays the scenario in which node 3 is full and behind, and node 1 dies. Nodes 2 and 3 must still be able to commit a
+/// deletion.
 pub(super) fn one_is_full_and_one_dies(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     flood_disks(site, flood, &[3])?;
@@ -223,8 +225,8 @@ pub(super) fn one_is_at_its_floor_and_one_dies(judge: &mut Judge<'_>, flood: &mu
     site.testbed.kill(1)?;
     site.testbed.kill(2)?;
     fill_for_good(site, 3, BELOW_FLOOR_BYTES)?;
-    // Node 2 was killed and is started again here, so that it isn't the leader. A leader that has committed an entry in
-    // its term would still answer queries.
+    // Start node 2 again. It was killed only to make sure that it isn't the leader, because a leader that has committed
+    // an entry in its term would still answer queries.
     site.testbed.start_node(2)?;
     let refused = wait::until_every(
         POLL,
@@ -298,7 +300,7 @@ pub(super) fn logs_grow(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> 
     judge.check_data()
 }
 
-/// All nodes are full, and the flood's records expire.
+/// Plays the scenario in which all disks are full, and a shorter retention makes the flood's records expire.
 pub(super) fn records_expire(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
     let site = judge.site;
     flood_disks(site, flood, &NODES)?;

@@ -40,7 +40,7 @@ pub enum Full {
     NoSpaceToFlush(Signal),
     /// All disks are full, and only a shorter retention frees them.
     Expiry(Signal),
-    /// New series take this many nodes over their memory budget.
+    /// New series make this many nodes exceed their memory budget.
     Memory(u64),
     /// A flood exceeds the disk limit of its signal, and then old records are imported.
     RecordLimit(Signal),

@@ -34,7 +34,7 @@ const MEMORY_RUNBOOK: &str = include_str!("../../../../docs/operate/runbooks/Quo
 const LIMIT_RUNBOOK: &str =
     include_str!("../../../../docs/operate/runbooks/QuorateRecordDiskLimitReached.md");
 const BACKUP_PAGE: &str = include_str!("../../../../docs/operate/backup.md");
-/// The budget of the nodes that run out of memory. The others have the default.
+/// The memory budget of the nodes that are meant to run out of memory. The other nodes have the default.
 const SMALL_BUDGET_BYTES: u64 = 256 * MIB;
 const RECORD_LIMIT_BYTES: u64 = 16 * MIB;
 const TEN_DAYS_MS: i64 = 10 * 86_400_000;
@@ -163,8 +163,8 @@ fn limit_is_exceeded(judge: &mut Judge<'_>, flood: &mut Flood) -> Result<()> {
         Ok(())
     })?;
 
-    // Send old records until they are refused. The flood may have left room for some, but not for as much as the whole
-    // limit.
+    // Send old records until they are refused. There may be room for some of them, but they must not displace the newer
+    // records.
     let mut statuses = Vec::new();
     while statuses.last() != Some(&413) && statuses.len() < 3 * (RECORD_LIMIT_BYTES / MIB) as usize {
         statuses.push(

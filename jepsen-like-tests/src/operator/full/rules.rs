@@ -84,7 +84,8 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// Checks all that must hold while a resource is full. `keep_full` is called before each try, and returns the full nodes.
+    /// Checks all rules that must hold while a resource is full. `keep_full` is called before each attempt of a check.
+    /// It fills the resource again, and returns the nodes on which it is full.
     pub(super) fn check_while_full(
         &mut self,
         resource: &Resource,
@@ -124,7 +125,8 @@ impl Judge<'_> {
         self.expect("two_decisions", can_stop);
     }
 
-    /// Checks that every node refuses every signal, and names a full node and its resource.
+    /// Checks that every node refuses writes of every signal, with an error that names a full node and the
+    /// configuration key of the resource.
     pub(super) fn check_refusals(&mut self, resource: &Resource, full: &[u64]) -> Result<()> {
         for id in self.site.running() {
             for signal in Signal::ALL {
@@ -212,7 +214,8 @@ fn check_health(site: &Site, resource: &Resource, full: &[u64]) -> Result<()> {
     let of_resource = problems
         .iter()
         .filter(|problem| problem["kind"] == resource.problem);
-    // Ignore the warning about a node that refuses only spans and lines, which has the same kind.
+    // Ignore the warning about a node that refuses only spans and lines. That warning has the same `kind` as the
+    // problem that is checked here.
     let of_resource =
         of_resource.filter(|problem| !problem["summary"].to_string().contains("spans and log lines"));
     let named: Vec<u64> = of_resource

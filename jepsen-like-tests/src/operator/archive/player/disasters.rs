@@ -40,8 +40,8 @@ impl Player<'_> {
         self.recover_from_loss_of(&lost).map(|()| true)
     }
 
-    /// Restarts all nodes so that each has all writes, because an acknowledgement needs only a majority. A node that
-    /// has started is ready only once it has caught up (IDS-6).
+    /// Restarts all nodes so that each has all writes, which an acknowledgement by a majority doesn't guarantee. This
+    /// works because a node that has started is ready only after it has caught up (IDS-6).
     fn catch_up(&mut self) -> Result<()> {
         self.site.restart_all(&[])
     }

@@ -25,8 +25,8 @@ const BATCHES_PER_WRITE: u64 = 3;
 /// How long a ready node may fail to read, as during an election.
 const READABLE: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(250);
-/// The number of days until the objects of a pruned backup are gone. The backup is removed after a day, and its objects
-/// in the second pass of the collector after that.
+/// The number of days until the objects of a pruned backup are gone. The backup is removed after a day. The collector,
+/// which deletes unreferenced objects, removes them in its second pass after that.
 const COLLECTING_DAYS: u32 = 3;
 
 /// What a cluster or a backup holds.
@@ -49,11 +49,11 @@ pub(super) struct Player<'a> {
     result: &'a mut ScenarioResult,
     nodes: u64,
     content: Content,
-    /// The content of each backup of any store.
+    /// The expected content of each backup in any store, keyed by the backup's name.
     backups: BTreeMap<String, Content>,
-    /// How many stores have been named.
+    /// The number of stores that the sequence has used so far.
     stores: usize,
-    /// The lines of the key file.
+    /// The numbers of the encryption keys in the key file, one for each line.
     keys: Vec<u32>,
     last_batch: u64,
     /// Whether a backup to `store.url` has finished. Until then, the nodes must not drop any local data in favour of
@@ -233,8 +233,8 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// Deletes the oldest batch of each kind. Returns `false` if the deletion was refused as a consequence of a refused
-    /// backup before it.
+    /// Deletes the oldest batch of each kind. Returns `false` if the cluster refused a deletion because it couldn't
+    /// make the backup that precedes it.
     fn delete(&mut self, backs_up: bool) -> Result<bool> {
         let http = self.site.http();
         for kind in Kind::ALL {
@@ -290,7 +290,8 @@ impl Player<'_> {
         }
     }
 
-    /// Returns one of the other stores, or an empty location.
+    /// Returns a store other than the cluster's own. `number` selects either an existing store or a new, empty
+    /// location.
     fn other_store(&mut self, number: usize) -> Result<usize> {
         let others = Vec::from_iter((0..=self.stores).filter(|store| *store != self.site.own));
         let store = others[number % others.len()];
@@ -418,8 +419,9 @@ impl Player<'_> {
         Ok(is_made)
     }
 
-    /// Changes `store.url`. The new store belongs to the cluster once a backup to it has succeeded. If none does, the
-    /// cluster goes back to the former store, which must still have everything.
+    /// Changes `store.url`. The new store belongs to the cluster once a backup to it has succeeded. If no backup
+    /// succeeds, the cluster goes back to the former store, which must still have everything, and the result is
+    /// `false`.
     fn change_store(
         &mut self,
         to: usize,
@@ -434,14 +436,14 @@ impl Player<'_> {
             overruling,
             obstacle: None,
         };
-        // Make a backup before the copy, as the guide says.
+        // Make a backup before the copy, as the manual advises.
         let is_current = (copies_first || !goes_back) && self.back_up(Request::default());
         let is_copied = copies_first && self.copy(former, new);
         self.site.own = new;
         self.site.restart_all(&[])?;
         self.read_whole_or_nothing(read_all(&self.site), "with another store.url");
-        // Write new data as a trap: if the cluster archived it in a new store that lacks the older items, neither store
-        // would have everything.
+        // Write new data to provoke a bug: if the cluster archived it in a new store that lacks the older items,
+        // neither store would have everything.
         self.write()?;
         if self.back_up(request) || (!goes_back && self.copy(former, new) && self.back_up(request)) {
             return Ok(true);
@@ -464,7 +466,7 @@ impl Player<'_> {
             if self.list(other).is_empty() {
                 continue;
             }
-            // Make a backup to a store that has an owner, because a copy doesn't change the key of such a store.
+            // If a cluster owns the store, make a backup to it, because a copy doesn't change the key of such a store.
             is_rotated &= if self.has_owner(other)? {
                 self.back_up_to(other)
             } else {

@@ -13,14 +13,15 @@ use crate::wait;
 const STRANGE_KEY: u32 = u32::MAX;
 
 impl Player<'_> {
-    /// Writes a key file that has a new key ahead of the cluster's keys, and returns the setting that names the file.
+    /// Writes a key file that lists a new key before the cluster's keys, and returns the setting that names the file.
     fn newer_keys(&self) -> Result<(&'static str, String)> {
         let keys = [&[STRANGE_KEY], &self.keys[..]].concat();
         Ok(("store.key_file", self.site.store.write_keys("newer-keys", &keys)?))
     }
 
-    /// Rehearses a restore: it restores a second cluster, which has a newer key, from the store. The first cluster
-    /// makes a backup before that, so that it owns the store.
+    /// Rehearses a restore: a second cluster, which has a newer key, is restored from the store. The first cluster
+    /// makes a backup before that, so that it owns the store. The second cluster must neither make a backup there nor
+    /// lock the first one out.
     pub(super) fn rehearse(&mut self) -> Result<bool> {
         if !self.back_up(Request::default()) {
             return Ok(false);
@@ -65,8 +66,8 @@ impl Player<'_> {
         }
     }
 
-    /// Makes backups while all nodes but the first use a copy of the store. Afterwards, each of the two stores has to
-    /// be enough for all nodes.
+    /// Makes backups while all nodes but the first use a copy of the store. Afterwards, all data must be readable no
+    /// matter which of the two stores the nodes use.
     pub(super) fn split_stores(&mut self) -> Result<bool> {
         let members = self.site.members() as u64;
         if members == 1 || !self.back_up(Request::default()) {
