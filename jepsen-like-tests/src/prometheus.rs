@@ -1,4 +1,4 @@
-//! Debian's Prometheus and node_exporter as child processes, and what they hold.
+//! Runs Debian's Prometheus and node_exporter as child processes, and reads their data.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,9 +15,9 @@ use crate::process::Process;
 use crate::remote_write::{self, TimeSeries};
 use crate::wait;
 
-/// Where Debian's packages put the programs.
+/// The path of Prometheus in Debian's package.
 pub const PROMETHEUS: &str = "/usr/bin/prometheus";
-/// Where Debian's packages put the programs.
+/// The path of node_exporter in Debian's package.
 pub const NODE_EXPORTER: &str = "/usr/bin/prometheus-node-exporter";
 
 /// Labels of a series, sorted by name.

@@ -81,8 +81,8 @@ pub async fn final_check(nodes: &[Node], recorder: &Recorder, limit: Duration) -
         };
         let after = settled_sums(nodes, limit).await?;
         if before != after {
-            // The content has changed during the read, because a write arrived after its client had given up. The
-            // checksums and the samples are from different states, so try again.
+            // Try again, because the checksums and the samples are from different states. The content has changed
+            // during the read, which happens if a write arrives after its client has given up.
             ensure!(Instant::now() < deadline, "content still changes after {limit:?}");
             continue;
         }
@@ -223,8 +223,8 @@ fn record_sums(sums: &Sums, recorder: &Recorder) {
     }
 }
 
-/// Waits until all nodes have applied the same entries of every shard and record group, and compares the replicas'
-/// checksums. Returns the number of samples in all shards, not counting copies.
+/// Waits until all nodes have applied the same entries of every shard and record group, and fails if the replicas'
+/// checksums differ. Returns the number of samples in all shards, counting one replica of each.
 pub async fn compare_replicas(nodes: &[Node], limit: Duration) -> Result<u64> {
     let mut samples = 0;
     for (group, sums) in settled_sums(nodes, limit).await? {

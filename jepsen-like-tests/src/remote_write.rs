@@ -24,7 +24,7 @@ pub struct WriteRequest {
     pub timeseries: Vec<TimeSeries>,
 }
 
-/// `prometheus.TimeSeries`. Labels are raw bytes, so that any can be sent.
+/// `prometheus.TimeSeries`. Labels are raw bytes, so that tests can send invalid UTF-8.
 #[derive(Clone, PartialEq, Message)]
 pub struct TimeSeries {
     /// Field 1.

@@ -14,10 +14,10 @@ pub fn say(line: impl Display) {
     let _unprinted = writeln!(std::io::stdout().lock(), "{line}");
 }
 
-/// Announces that a test did not run, and why. With `QUORATE_TEST_REQUIRE=1` that is a failure instead.
+/// Announces that a test did not run, and why.
 ///
 /// # Panics
-/// When every prerequisite is required.
+/// If `QUORATE_TEST_REQUIRE=1` is set, so that a skipped test fails.
 pub fn skip(test: &str, missing: impl Display) {
     let required = std::env::var("QUORATE_TEST_REQUIRE").is_ok_and(|value| value == "1");
     assert!(!required, "{test} could not run: {missing}");

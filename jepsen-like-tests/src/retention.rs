@@ -1,8 +1,9 @@
-//! The samples of the retention workload, which are deleted again during faults. They are floats and native histograms.
-//! Their values are pure functions of page and series, so that a history needn't hold values. They belong to tenants
-//! that nobody else reads or writes.
+//! The samples of the retention workload, which writes and deletes samples during faults. The samples are floats and
+//! native histograms. A write is called a *page*, and each value is a pure function of its page and its series, so that
+//! a history needn't hold values. The samples belong to tenants that no other workload reads or writes.
 //!
-//! A series is identified by a number. That number divided by 100 is its pod, which decides its tenant and its shard.
+//! A series is identified by a number. That number divided by 100 is its *pod*, which decides its tenant and, except in
+//! the tenant `KEPT`, its shard.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -43,9 +44,9 @@ pub const ACTIVE_MS: i64 = 2 * 3_600_000;
 /// A series whose samples are this old is certainly inactive, because that is more than two activity spans.
 pub const INACTIVE_MS: i64 = 6 * 3_600_000;
 
-/// How long after its end a request may still take effect. Nodes try a part again at other leaders, and an
-/// abandoned attempt may be on its way to a paused node. A late write stores samples again after a deletion, and a
-/// late deletion may remove samples that were written since. This is longer than a request's time limit and a pause
+/// How long after its response a request may still take effect. Nodes retry a part at other leaders, and an abandoned
+/// attempt may still be on its way to a paused node. A late write stores samples again after a deletion, and a late
+/// deletion may remove samples that were written since. This duration is longer than a request's timeout and a pause
 /// together.
 pub const LATE: Duration = Duration::from_secs(20);
 /// A response that arrives within this time proves that no attempt of the request timed out.
@@ -71,7 +72,8 @@ pub fn tenant_of(series: u32) -> &'static str {
     }
 }
 
-/// Returns the number of series that must be accepted under the limit `max_series`. Refusals may begin at 95 %.
+/// Returns the minimum number of series that must be accepted under the limit `max_series`. The cluster may begin to
+/// refuse series at 95 % of the limit.
 pub fn min_refilled(max_series: u64) -> u64 {
     max_series * 95 / 100
 }
@@ -82,7 +84,7 @@ pub fn selector_of(series: &[u32]) -> String {
     format!("{{number=~\"{}\"}}", numbers.join("|"))
 }
 
-/// One write: a sample of each of some series, all at one time.
+/// One write request. It has one sample for each of its series, all with the same timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
     /// A number that distinguishes the page from all others, even from those with the same timestamp.
@@ -116,8 +118,8 @@ pub enum Order {
     /// Samples to delete.
     Delete(Deletion),
     /// Samples that reach the end of their retention. This order counts as acknowledged once a read no longer returns
-    /// the samples. The checker treats it as a deletion, so the removal time of their shards must already be past the
-    /// samples.
+    /// the samples. The checker treats it as a deletion, so it may be recorded only if the shards' removal time is far
+    /// enough ahead that the samples can't reappear.
     Expire(Deletion),
     /// How many series [`LIMITED`] may have.
     MaxSeries(u64),

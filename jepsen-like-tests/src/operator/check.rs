@@ -16,8 +16,8 @@ use crate::{process, readback, wait};
 const REFUSAL: &str = "exit status: 1";
 /// A part of the message that a node logs if it has the only copy of some samples.
 const ONLY_COPY: &str = "acknowledged writes: node";
-/// A part of the message with which a newly bootstrapped cluster refuses to serve, because a node with a disk of the
-/// old cluster is still running.
+/// A part of the message with which a newly bootstrapped cluster refuses to serve, after a node with a disk of the old
+/// cluster has contacted it.
 const SECOND_CLUSTER: &str = "has bootstrapped a second cluster";
 /// The maximum number of characters that are kept of a node's report.
 const REPORT_CHARS: usize = 300;

@@ -1,4 +1,4 @@
-//! How each mistake is made, and which data it is allowed to lose.
+//! How each mistake is made, and which data the cluster may lose because of it.
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,8 @@ use crate::wait;
 /// The time after which the other nodes have recorded that a node has progressed beyond its disk image. They need 2 s,
 /// and more on a busy machine.
 const KNOWN_AFTER: Duration = Duration::from_secs(6);
-/// The number of entries in a long log. It exceeds the lag at which openraft still lets a learner become a voter.
+/// The number of entries in a long log. It exceeds the maximum lag with which openraft still lets a learner become a
+/// voter.
 const LONG_LOG: u64 = 5_500;
 /// The bandwidth from each node to a node with an empty disk. It is so low that replicating a long log of small entries
 /// takes seconds, like a log of gigabytes over a real link.
@@ -25,12 +26,12 @@ const REFILL_KBIT_PER_S: u32 = 2_000;
 #[derive(Debug, Default)]
 pub(super) struct Mistake {
     pub(super) allowance: Allowance,
-    /// The nodes that may stop, those with the newest data first.
+    /// The nodes that are allowed to exit because of the mistake. Nodes with newer data come first.
     pub(super) may_stop: Vec<u64>,
     /// The node that has the only copy of some samples, and a time. That node has all writes that were acknowledged
     /// before this time.
     pub(super) only_copy: Option<(u64, u64)>,
-    /// Whether the disks are intact and merely old, so that the operator can accept the rollback.
+    /// Whether the disks are intact and merely old, so that the operator can repair the cluster with `accept-rollback`.
     pub(super) is_rollback: bool,
 }
 
@@ -50,8 +51,8 @@ pub(super) fn make(stage: &mut Stage, scenario: Scenario) -> Result<Mistake> {
     }
 }
 
-/// Takes images of the nodes `ids` at the same moment. The node `away` is taken down before they resume, so it never
-/// learns that they have progressed beyond their images.
+/// Takes disk images of the nodes `ids` at the same moment. The node `away` is taken down before they resume, so it
+/// never learns that they have progressed beyond their images.
 fn take_images(stage: &mut Stage, ids: &[u64], taken: Taken, away: Option<u64>) -> Result<()> {
     match taken {
         Taken::Stopped => stage.take_down(ids)?,
@@ -66,8 +67,9 @@ fn take_images(stage: &mut Stage, ids: &[u64], taken: Taken, away: Option<u64>) 
     ids.iter().try_for_each(|id| stage.await_ready(*id))
 }
 
-/// Waits until the running nodes know that the images are old. Sometimes it changes the leader first. That way the lost
-/// history may have lower, equal or higher terms than the history that replaces it.
+/// Waits until the running nodes know that the imaged nodes have progressed beyond their images. In half of the runs,
+/// it first makes `leader` lead all shards. That way the entries that will be lost may have lower, equal or higher
+/// terms than the entries that replace them.
 fn age_images(stage: &mut Stage, leader: u64) -> Result<()> {
     let since = Instant::now();
     if stage.rng.random() {
@@ -96,7 +98,7 @@ fn write_unless_refused(stage: &mut Stage, running: &[u64]) {
     }
 }
 
-/// Takes a node down, and waits until the others take writes without it. They then have all that was acknowledged.
+/// Takes a node down, and waits until the other nodes accept writes without it. They then have all acknowledged writes.
 fn take_out(stage: &mut Stage, id: u64) -> Result<()> {
     stage.take_down(&[id])?;
     stage.write_for_a_while()
@@ -169,7 +171,8 @@ fn two_images(stage: &mut Stage, images: Images) -> Result<Mistake> {
     Ok(rollback(from_us, (newest, kept_us), &[newer, older]))
 }
 
-/// Restores the images of two nodes and starts them. Returns the moment up to which `newest` has everything.
+/// Restores the images of two nodes and starts them. Returns a time such that `newest` has all writes that were
+/// acknowledged before it.
 fn restore_two(stage: &mut Stage, restored: [u64; 2], newest: u64, newest_state: Newest) -> Result<u64> {
     let kept_us = stage.caught_up(&[newest])?;
     match newest_state {
@@ -261,8 +264,8 @@ fn disks_in_turn(stage: &mut Stage) -> Result<Mistake> {
         stage.testbed.kill(id)?;
         for other in NODES {
             stage.testbed.uncap_rate(other)?;
-            // Limit the bandwidth only for the first node. The log grows during a slow refill, so each further one
-            // would take twice as long.
+            // Limit the bandwidth only while the first node is refilled. The log grows during a slow refill, so each
+            // further refill would take twice as long.
             if turn == 0 {
                 stage
                     .testbed
@@ -288,8 +291,8 @@ fn clean_up(stage: &mut Stage, id: u64, what: CleanUp) -> Result<()> {
     Ok(())
 }
 
-/// Returns what may be lost in a clean-up that removes entries from a majority. If only `IDENTITY` is removed, all
-/// entries are still there.
+/// Returns what may be lost in a clean-up that removes entries from a majority. Nothing may be lost if only `IDENTITY`
+/// is removed, because all entries are still there.
 fn allowance_of(what: CleanUp, from_us: u64) -> Allowance {
     Allowance {
         if_reported: (what != CleanUp::Identity).then_some(Span::since(from_us)),

@@ -1,4 +1,5 @@
-//! The mix `operator`: old disk images, disks replaced too early, clean-ups, and a cluster that is bootstrapped again.
+//! The mix `operator`, which plays an operator's mistakes: restoring old disk images, replacing disks too early,
+//! deleting files in a clean-up, and bootstrapping a cluster again.
 //!
 //! Many of these mistakes destroy data on purpose, so they don't share one history as other faults do. Each is a
 //! [`Scenario`] on a fresh cluster under the usual workload. [`crate::checker::check_mistake`] has the rules. The
@@ -40,7 +41,7 @@ pub struct ScenarioOptions {
     pub seed: u64,
     /// The `quorate` under test.
     pub binary: PathBuf,
-    /// What the disks are made of.
+    /// The storage medium that backs the nodes' disks.
     pub medium: Medium,
     /// Whether nodes and clients have certificates. A cluster that is bootstrapped again always has them.
     pub certificates: bool,
@@ -67,9 +68,9 @@ pub struct ScenarioResult {
     pub lost_reported: u64,
     /// Acknowledged samples that are gone, and whose loss no node can detect.
     pub lost_unknowable: u64,
-    /// What nodes said of the mistake, by node.
+    /// The message with which each node has reported the mistake, keyed by node id.
     pub reports: BTreeMap<u64, String>,
-    /// With an archive, how often each kind of step was taken, and how often it was refused.
+    /// For scenarios with an archive, how often each kind of step was carried out, and how often it was refused.
     pub steps: BTreeMap<String, [u64; 2]>,
     /// For each broken rule, the number of violations and a description of the first.
     pub violations: BTreeMap<&'static str, (u64, String)>,

@@ -11,9 +11,9 @@ use super::full::Full;
 /// One mistake, made on a fresh cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scenario {
-    /// Nodes get old images of their disks back.
+    /// Nodes are restored from old images of their disks.
     Images(Images),
-    /// Two nodes get images back that are only seconds old, while the third is away.
+    /// Two nodes are restored from images that are only seconds old, while the third node is down.
     YoungImages,
     /// The nodes get empty disks one after another, each as soon as the previous node reports that it is ready.
     DisksInTurn,
@@ -35,7 +35,7 @@ pub enum Script {
     Random,
     /// Like `Random`, but with stores of the given kind.
     RandomIn(StoreKind),
-    /// The first backup with a local retention fails at its manifest.
+    /// The first backup after a local retention was set fails when it writes its manifest.
     ManifestRefused,
     /// An older backup is restored and then deleted, and the restored cluster's backups fail for days.
     RestoredBackupDeleted,
@@ -109,7 +109,7 @@ pub enum CleanUp {
     SegmentCut,
 }
 
-/// Which nodes a clean-up reaches.
+/// Which nodes a clean-up affects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
     /// One node.
@@ -173,7 +173,8 @@ impl Scenario {
     /// The number of kinds of mistakes. A [`Scenario::round`] begins with one scenario of each kind.
     pub const KINDS: usize = 5;
 
-    /// Every mistake once, in an order that follows from the seed. Their kinds take turns.
+    /// Returns every scenario of the mix `operator` once, in an order that depends on the seed. Consecutive scenarios
+    /// are of different kinds, as long as several kinds are left.
     pub fn round(seed: u64) -> Vec<Scenario> {
         Scenario::in_turn(Scenario::by_kind(), seed)
     }

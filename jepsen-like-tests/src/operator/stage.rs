@@ -51,7 +51,7 @@ pub(super) struct Stage {
     steps: File,
     workload: Option<Workload>,
     readers: Option<Readers>,
-    /// The newest batch of each writer that [`Stage::write_for_a_while`] began.
+    /// The newest batch of each writer that [`Stage::write_for_a_while`] has added.
     own_batches: Vec<Batch>,
     /// The nodes that the operator has taken down. Any other node that isn't running has exited by itself.
     down: BTreeSet<u64>,
@@ -162,7 +162,7 @@ impl Stage {
         })
     }
 
-    /// Kills nodes, or shuts one down gracefully, as the seed decides.
+    /// Kills nodes. If there is only one, it is shut down gracefully instead in half of the cases.
     pub(super) fn take_down(&mut self, ids: &[u64]) -> Result<()> {
         let ended = self.ended();
         ensure!(ended.is_empty(), "{ended:?} ended before the mistake");
@@ -229,7 +229,7 @@ impl Stage {
         self.observer()?.await_complete(&NODES)
     }
 
-    /// Waits for `/-/ready` alone.
+    /// Waits until a node reports at `/-/ready` that it is ready. Fails at once if the node has exited.
     pub(super) fn await_ready(&self, id: u64) -> Result<()> {
         let node = self.node(id)?;
         wait::until(format_args!("node {id} to be ready"), WAIT_LIMIT, || {

@@ -30,8 +30,8 @@ pub struct LoadOptions {
     pub series: u32,
 }
 
-/// The writers, which outlive a single load. Their series continue after a strike, such as a power cut or a kill, as
-/// the series of real agents do.
+/// The writers and their state, which is kept from one `Load` to the next. Their series therefore continue after a
+/// strike, such as a power cut or a kill, as the series of real agents do.
 #[derive(Debug)]
 pub struct Writers {
     options: LoadOptions,
@@ -54,7 +54,7 @@ pub struct Sent {
 }
 
 impl Sent {
-    /// How many samples of it are acknowledged.
+    /// Returns the number of the batch's samples that were acknowledged, which is all or none.
     pub fn acked_samples(&self) -> u64 {
         self.acked_at.map_or(0, |_| u64::from(self.batch.series))
     }
@@ -150,7 +150,7 @@ impl Load {
 
 impl Drop for Load {
     fn drop(&mut self) {
-        // This also ends the writers if an error has kept the caller from calling `stop`.
+        // Stop the writers even if an error has kept the caller from calling `stop`.
         self.stop.store(true, Ordering::Relaxed);
     }
 }
@@ -190,8 +190,8 @@ fn write(
     (writer, Ok(sent))
 }
 
-/// Sends a batch until it is acknowledged, or the load ends. Fails if the server refuses it, because the load then
-/// doesn't suit that server, and continuing would show nothing.
+/// Sends a batch until it is acknowledged, or the load ends. Returns the time of the acknowledgement, if there was one.
+/// Fails on a 4xx response, because the load then doesn't suit that server, and continuing would show nothing.
 fn deliver<'a>(
     batch: Batch,
     servers: &mut std::iter::Peekable<impl Iterator<Item = &'a Http>>,

@@ -1,4 +1,4 @@
-//! Counts the acknowledged samples that each strike loses.
+//! Counts the acknowledged samples that are lost in each strike (a power cut, kill or stop).
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Instant;
@@ -22,7 +22,7 @@ pub struct Verdict {
     pub lost: u64,
     /// When the oldest of the lost samples was acknowledged.
     pub oldest_lost: Option<Instant>,
-    /// Samples that nobody sent, or with other values than were sent.
+    /// The number of returned samples that nobody sent, or whose value differs from the one that was sent.
     pub wrong: u64,
 }
 
@@ -126,7 +126,7 @@ mod tests {
         let lost = checker.check(vec![stored([0, 1, 2, 5])]);
         assert_eq!((lost.lost, lost.wrong), (10, 0));
         assert_eq!(lost.oldest_lost, Some(began + Duration::from_secs(3)));
-        // The second strike is charged only with the samples that survived the first.
+        // The second check counts only the losses that the first one hasn't counted.
         let more = checker.check(vec![stored([1, 2])]);
         assert_eq!(more.lost, 4);
         assert_eq!(more.oldest_lost, Some(began));

@@ -1,17 +1,18 @@
 //! Compares durability with other servers: how many acknowledged samples are gone after a power cut or a SIGKILL?
 //!
-//! - **Servers** ([`server`]) run on a [`Testbed`](crate::testbed::Testbed) with their default settings. Each process has an ext4
-//!   file system of its own, on a loop device with direct I/O over the machine's disk.
-//! - **Load** ([`load`]) is remote write 1.0 at a set pace. A request that isn't answered 2xx is sent again until it is.
-//!   Only samples that were answered 2xx count as acknowledged. The values of each request are different whole numbers.
-//! - **A strike** comes after 20 to 60 s of load, at random moments that are the same for all servers. A power cut stops
-//!   all processes, shuts their file systems down without writing anything back, kills the processes and mounts again.
-//!   The load goes on meanwhile.
-//! - **Reading back** ([`readback`]) begins when each node says that it is ready: for Prometheus, when its log is
-//!   replayed. Everything written since the beginning is read through the server's own HTTP API. Of Quorate, every node
-//!   is read, and what one node lacks counts as lost. Then the load goes on in the same series until the next strike.
-//! - **Checking** ([`loss`]) counts a loss at the first strike after which it shows. Samples that nobody sent, or with
-//!   other values, fail the run.
+//! - **Servers** ([`server`]) run on a [`Testbed`](crate::testbed::Testbed) with their default settings. Each process
+//!   has an ext4 file system of its own, on a loop device with direct I/O over the machine's disk.
+//! - **Load** ([`load`]) is remote write 1.0 at a fixed rate. A request is retried until it gets a 2xx response, and
+//!   only then do its samples count as acknowledged. The values of each request are different whole numbers.
+//! - **A strike** is a power cut, a SIGKILL or a graceful stop. It comes after 20 to 60 s of load, at random moments
+//!   that are the same for all servers. A power cut stops all processes, shuts their file systems down without writing
+//!   anything back, kills the processes, and mounts the file systems again. The load goes on meanwhile.
+//! - **Reading back** ([`readback`]) begins when each node says that it is ready. Prometheus does so when it has
+//!   replayed its log. Everything written since the beginning is read through the server's own HTTP API. For Quorate,
+//!   every node is read, and a sample counts as lost if any node lacks it. Then the load goes on in the same series
+//!   until the next strike.
+//! - **Checking** ([`loss`]) attributes a lost sample to the first strike after which it is missing. The run fails if a
+//!   server returns a sample that nobody sent, or a wrong value.
 
 pub mod load;
 pub mod loss;
@@ -78,7 +79,7 @@ pub struct Options {
 /// One strike and what it cost.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Struck {
-    /// Samples acknowledged since the strike before.
+    /// The number of samples that were acknowledged since the previous strike.
     pub acked: u64,
     /// The number of acknowledged samples that are missing for the first time after this strike.
     pub lost: u64,
@@ -86,7 +87,7 @@ pub struct Struck {
     pub reach_s: f64,
     /// The time from the restart after the strike until the server was ready, in seconds.
     pub ready_s: f64,
-    /// Samples that nobody sent, or with other values than were sent.
+    /// The number of returned samples that nobody sent, or whose value differs from the one that was sent.
     pub wrong: u64,
 }
 

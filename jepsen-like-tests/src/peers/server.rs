@@ -29,7 +29,7 @@ pub enum Subject {
     Prometheus,
     /// Debian's VictoriaMetrics, single node.
     VictoriaMetrics,
-    /// Three Quorate nodes with three copies.
+    /// Three Quorate nodes with a replication factor of 3.
     Quorate,
 }
 

@@ -239,7 +239,7 @@ impl Chart<'_> {
         buckets.map(move |(at, bucket)| (centre(at), bucket))
     }
 
-    /// Adds a tooltip with the values of a bucket.
+    /// Adds a tooltip for each bucket, with the bucket's values.
     fn hover(&self, markup: &mut Markup, top: f64) {
         for (at, bucket) in self.timeline.buckets.iter().enumerate() {
             let from_s = at as f64 * self.timeline.bucket_s;

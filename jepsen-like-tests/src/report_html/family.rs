@@ -56,7 +56,7 @@ impl Family {
     }
 }
 
-/// A kind as people write it: `power_cut_all` is "power cut all".
+/// Returns a kind's name for display, such as "power cut all" for `power_cut_all`.
 pub(crate) fn kind_name(kind: FaultKind) -> String {
     kind.name().replace('_', " ")
 }

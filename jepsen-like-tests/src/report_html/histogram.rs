@@ -1,4 +1,5 @@
-//! Draws a histogram of failover times, during which shards had no leader that acknowledged writes.
+//! Draws a histogram of failover times. A failover time is how long a shard acknowledged no writes after it lost its
+//! leader.
 
 use super::markup::{Grouped, Markup, Millis, Px};
 use crate::report::quantile;
@@ -23,7 +24,7 @@ struct Bars {
 
 impl Bars {
     fn of(sorted_ms: &[f64]) -> Bars {
-        // The scale ignores a few very long times, which would squeeze all others into one bar.
+        // Base the scale on the 98th percentile, because a few very long times would squeeze all others into one bar.
         let typical_ms = quantile(sorted_ms, 0.98).unwrap_or(0.0).max(1_000.0);
         let width_ms = [50.0, 100.0, 200.0, 250.0, 500.0, 1_000.0, 2_000.0, 5_000.0]
             .into_iter()

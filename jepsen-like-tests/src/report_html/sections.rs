@@ -8,8 +8,8 @@ use super::summary::{CheckerResult, Outcome, RunSummary, watches};
 use super::timeline::Timeline;
 use crate::report::quantile;
 
-/// The smallest number of trials for which the page states a bound on the rate of losses. With fewer, the bound would
-/// mean nothing.
+/// The minimum number of faults for which the page states a bound on the share of faults that cause a violation. With
+/// fewer, the bound would mean nothing.
 const MIN_TRIALS: usize = 10;
 
 /// Writes the top of the page: the verdict, the main figures, and the command that repeats the run.
@@ -73,8 +73,9 @@ fn figure(figures: &mut Markup, name: &str, value: impl std::fmt::Display) {
     });
 }
 
-/// States the upper bound on the share of faults that cause a violation, by the rule of three. Returns `None` unless
-/// the run passed and had enough faults.
+/// States the upper bound on the share of faults that cause a violation. It uses the statistical rule of three: if an
+/// event didn't occur in n trials, its probability is below 3/n with 95 % confidence. Returns `None` unless the run
+/// passed and had enough faults.
 fn bound(summary: &RunSummary, timeline: &Timeline) -> Option<String> {
     let faults = timeline.faults.len();
     let clean = summary.outcome == Outcome::Passed && summary.violations() == 0;

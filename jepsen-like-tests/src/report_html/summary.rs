@@ -104,7 +104,7 @@ pub struct Coverage {
     pub fired: u64,
 }
 
-/// Every checker, with what it verifies.
+/// The checkers that every report lists, each with a description of what it verifies.
 pub const CHECKERS: [(&str, &str); 48] = [
     ("lost", "Every acknowledged sample is returned by every node."),
     (
@@ -255,7 +255,7 @@ pub const CHECKERS: [(&str, &str); 48] = [
     ("void", "Every planned fault happened, and the load ran under it."),
 ];
 
-/// What a checker verifies.
+/// Returns the description of what a checker verifies, or an empty string if it isn't in `CHECKERS`.
 pub fn watches(checker: &str) -> &'static str {
     let known = CHECKERS.iter().find(|(name, _)| *name == checker);
     known.map_or("", |(_, watches)| watches)

@@ -7,7 +7,7 @@ use crate::history::{Action, FaultKind, Operation, Phase, Stage};
 use crate::report::quantile;
 use crate::values::Batch;
 
-/// The largest number of buckets. In a longer run each bucket is wider than a second, so that the page doesn't grow.
+/// The maximum number of buckets. In a longer run each bucket is wider than a second, so that the page doesn't grow.
 const MAX_BUCKETS: u64 = 600;
 /// The longest gap between two polls of the leaders that is drawn as continuous. In a longer gap, the leader is drawn
 /// as unknown. Leaders are polled about once a second.

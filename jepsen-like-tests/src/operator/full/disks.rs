@@ -24,7 +24,8 @@ const SMALL_HEADROOM_BYTES: u64 = 96 * MIB;
 const REQUESTS_TO_FALL_BEHIND: usize = 16;
 /// A number of entries that exceeds the number that a leader keeps for a lagging follower.
 const ENTRIES_TO_PURGE: usize = 700;
-/// An amount of free space that is half of the disk floor. Below the floor, a node stores no entries at all.
+/// An amount of free space that is half of the disk floor. The floor is a quarter of the reserve, and below it a node
+/// stops even the work that would free space.
 const BELOW_FLOOR_BYTES: u64 = RESERVE_BYTES / 8;
 /// The time without newly freed space after which a node is assumed to have nothing left to trim. A node that is low on
 /// disk space trims its logs every second.

@@ -99,7 +99,8 @@ impl Site {
             .try_for_each(|node| node.await_ready(LIMIT))
     }
 
-    /// Runs a line of the shell against the first running node. Returns whether it has succeeded, and what it has printed.
+    /// Runs a shell command line against the first running node. Returns whether it has succeeded, and what it has
+    /// printed.
     pub(super) fn try_run(&self, line: &str) -> Result<(bool, String)> {
         let node = self.node(*self.running().first().context("no node runs")?)?;
         let local = line

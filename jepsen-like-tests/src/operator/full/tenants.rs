@@ -1,4 +1,4 @@
-//! The tenant that floods, and the quiet one beside it.
+//! The tenant that floods the cluster, and the quiet tenant whose data must not be affected.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ const QUIET: &str = "quiet";
 const TENANT_HEADER: &str = "x-scope-orgid";
 /// The length of each text in a flood. The texts are random, so that compression doesn't shrink them much.
 const TEXT_BYTES: usize = 1_000;
-/// The items in a request of about 1 MB.
+/// The number of items that make a request of about 1 MB.
 pub(super) const LARGE_REQUEST_ITEMS: usize = 1_000;
 
 /// A series, a span or a line.
@@ -108,7 +108,7 @@ impl Flood {
         Flood { signal, rng, sent: 0 }
     }
 
-    /// Sends new items of the present time.
+    /// Sends `count` new items with the current time as their timestamp.
     pub(super) fn send(&mut self, http: &Http, count: usize) -> Result<Response> {
         self.send_at(http, count, now_ms())
     }
@@ -141,7 +141,8 @@ pub(super) struct Quiet {
 }
 
 impl Quiet {
-    /// Sends one item. A write of samples has several series, so that it reaches every shard.
+    /// Sends one span, one line, or one sample for each of 16 new series. There are several series so that the write
+    /// reaches every shard.
     pub(super) fn write(&mut self, http: &Http, signal: Signal) -> Result<Response> {
         let count = if signal == Signal::Samples { 16 } else { 1 };
         let numbers = self.sent + 1..=self.sent + count;
