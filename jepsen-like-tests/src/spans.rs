@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 /// The tenant whose spans have to be counted exactly once.
 pub const COUNTED: &str = "spans";
-/// The tenant whose traces are deleted. A deletion makes the cluster forget which requests of a tenant it has seen.
+/// The tenant whose traces are deleted. It is separate from `COUNTED` because a deletion makes the cluster forget which
+/// requests of a tenant it has seen.
 pub const DELETED: &str = "deleted-spans";
 /// The tenant of each writer.
 pub const WRITERS: [&str; 3] = [COUNTED, COUNTED, DELETED];
@@ -88,7 +89,8 @@ impl TraceKey {
         format!("{:016x}{low:016x}", (low + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15))
     }
 
-    /// Parses a trace id, which may lack leading zeros. Returns `None` if no writer uses it.
+    /// Parses a trace id, which may lack leading zeros. Returns `None` if the text isn't the id of a trace that a
+    /// writer sends.
     pub fn from_id(id: &str) -> Option<TraceKey> {
         let number = u128::from_str_radix(id, 16).ok()?;
         let key = TraceKey {

@@ -37,7 +37,8 @@ pub enum Condition {
     Forbids(&'static str),
     /// The bucket has no space for any write.
     Full,
-    /// Each request waits for up to this many milliseconds, before or after it takes effect.
+    /// Each request is delayed by up to this many milliseconds in total, partly before and partly after it takes
+    /// effect.
     Slow(u64),
     /// One in this many requests takes effect but gets no response.
     LosesResponses(u32),

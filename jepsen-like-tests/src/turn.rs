@@ -10,8 +10,8 @@ use quorate_test_support::process::programs_directory;
 #[derive(Debug)]
 pub struct Turn(#[expect(dead_code, reason = "its lock is released when it is dropped")] File);
 
-/// The environment variable that overrides the path of the lock file. The long tier gives each step its own file,
-/// because the tier itself decides which steps run concurrently.
+/// The environment variable that overrides the path of the lock file. The long test tier gives each of its steps a
+/// separate file, because the tier itself decides which steps run concurrently.
 pub const LOCK_VARIABLE: &str = "QUORATE_TEST_LOCK";
 
 /// Waits until no other test of this build is running a cluster, in this process or in another, and takes the lock.

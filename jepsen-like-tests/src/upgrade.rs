@@ -19,7 +19,7 @@ use crate::report::say;
 use crate::server::Server;
 use crate::workload::{self, RetentionWorkload, WorkloadOptions};
 
-/// How long a node may take to stop. It may take equally long to become ready.
+/// How long a node may take to stop. `READY` is how long it may take to become ready.
 const STOP: Duration = Duration::from_secs(40);
 const READY: Duration = Duration::from_secs(120);
 /// A 5xx response is attributed to a leader change if the two happened at most this far apart.
@@ -33,7 +33,8 @@ pub struct Options {
     pub from: PathBuf,
     /// The program to which the nodes are upgraded.
     pub to: PathBuf,
-    /// How long the cluster is left alone before the first node is replaced, and after each.
+    /// How long the cluster is left alone before the first node is upgraded, after each node, and after the format
+    /// level is raised.
     pub pause: Duration,
     /// The approximate number of samples a second.
     pub samples_per_second: u64,
@@ -125,7 +126,8 @@ pub(crate) async fn finalize(nodes: &[Node]) -> Result<()> {
     Ok(())
 }
 
-/// Restarts a node with `program`. Returns the time from the signal to the old program until the new one was ready.
+/// Restarts a node with `program`. Returns the period that begins when the old process gets SIGTERM and ends when the
+/// new process is ready.
 async fn replace(server: &Server, process: &mut Process, program: &Path) -> Result<Range<Instant>> {
     let before = server.client()?.status().await?.version;
     process.check_running()?;
@@ -239,8 +241,8 @@ impl Elections {
                     .map(|status| status.groups)
                     .unwrap_or_default();
                 for group in groups {
-                    // Nodes learn of a change one after another, so only a state that is newer than all earlier ones
-                    // counts as a change.
+                    // Nodes learn of a change one after another, so a response may be stale. A pair of term and leader
+                    // counts as a change only if it is newer than all earlier pairs.
                     let now = (group.term, group.leader_node);
                     let known = leaders.entry(group.group).or_insert(now);
                     if now > *known {

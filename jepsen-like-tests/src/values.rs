@@ -35,7 +35,7 @@ pub enum Kind {
     Load,
     /// Like `Load`, but with one sample at a time, whose value is the batch's number.
     Probe,
-    /// Like `Load`, but the values are growing whole numbers, so that sums can be predicted.
+    /// Like `Load`, but the values are increasing integers, so that sums can be predicted.
     Whole,
     /// Sends several batches with the same timestamps. Only one value may be stored for each sample.
     Overwrite,
@@ -84,7 +84,7 @@ impl Kind {
     }
 }
 
-/// One write: a sample of each of some series, all at one time.
+/// One write request. It has one sample for each of its series, and all samples have the same timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Batch {
     /// The writer.

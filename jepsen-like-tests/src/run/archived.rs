@@ -35,7 +35,7 @@ pub(super) fn await_first_items(testbed: &Testbed) -> Result<()> {
 /// What was archived of one signal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Items {
-    /// The items that backups have listed.
+    /// The number of archive items that backups have listed.
     pub listed: u64,
     /// How many of the listed items replaced earlier items.
     pub rewritten: u64,
@@ -59,7 +59,7 @@ pub struct Archived {
 }
 
 impl Archived {
-    /// Adds what the logs of all nodes say.
+    /// Adds the figures from the log files of all nodes.
     pub(super) fn add_logs(&mut self, testbed: &Testbed) -> Result<()> {
         for id in testbed.ids() {
             let log = std::fs::read(testbed.log(id)?)?;

@@ -52,7 +52,7 @@ const RECORD_PAUSE: Duration = Duration::from_millis(400);
 /// The factor by which the light load is slowed down in a run with an archive, to leave CPU time for backups.
 const ARCHIVE_DIVISOR: u32 = 8;
 /// The value of `RunOptions::rate` at which the clients of the mix `archive` run at full speed. A lower rate slows them
-/// down, which is needed on machines where they would leave the backups too little CPU time.
+/// down, which is needed on machines where the clients would leave too little CPU time for backups.
 const FULL_RATE: u64 = 20_000;
 
 /// What to run.
@@ -74,8 +74,8 @@ pub struct RunOptions {
     pub certificates: bool,
     /// The environment variables of the nodes, such as the one that selects a planted bug.
     pub environment: Vec<(String, String)>,
-    /// The output directory. Every run writes its result there. A failed run also leaves its history, logs and
-    /// configurations.
+    /// The output directory. A run writes its history, its result and its report there. A run that fails or is void
+    /// also leaves the nodes' logs.
     pub out_dir: PathBuf,
 }
 
@@ -91,7 +91,7 @@ pub const CRASH_FILE: &str = "QUORATE_CRASH_FILE";
 pub const HISTORY: &str = "history.jsonl.zst";
 
 /// Performs a run and checks its history. Violations are reported in the result. An error means that the run proves
-/// nothing, because the machine or the harness failed, or because a kind of fault never happened.
+/// nothing, because the machine or the harness failed, or because the run is void.
 pub fn run(options: &RunOptions) -> Result<RunResult> {
     std::fs::create_dir_all(&options.out_dir)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -280,8 +280,8 @@ async fn start_load(
         shards,
         seed,
     };
-    // A run in which every fault is a lasting one starts no probes of shards. Those probes measure failovers and send
-    // most of the requests, so they would only slow down the probes of availability.
+    // A run in which every fault is a lasting one starts no probes of shards. Probes of shards measure failovers and
+    // send most of the requests, so they would only slow down the probes of availability.
     let workload = match options.mix.lasting_every {
         Some(1) => workload::start_without_probes(nodes, load, recorder)?,
         _ => workload::start_all(nodes, load, recorder).await?,
@@ -323,7 +323,8 @@ fn check_cluster(
     Ok(())
 }
 
-/// Runs the nemesis, and monitors the cluster meanwhile.
+/// Runs the nemesis, and monitors the cluster meanwhile. Returns an error if the nemesis or the leader monitor
+/// panicked, the faults that were injected, and the error messages of the process monitor.
 fn run_faults(options: &RunOptions, context: &FaultContext<'_>) -> (Result<()>, Injected, Vec<String>) {
     let stop_faults = AtomicBool::new(false);
     let stop_monitors = AtomicBool::new(false);

@@ -32,7 +32,8 @@ pub(super) fn leaders(context: &FaultContext<'_>, stop: &AtomicBool) {
     }
 }
 
-/// The leader of each shard in its newest term. The leader's own status takes precedence over that of other nodes.
+/// Returns `(group, leader, term)` for the newest term of each group except the meta group. The leader's own status
+/// takes precedence over the statuses of other nodes.
 fn newest_leaders(statuses: &[StatusResponse]) -> Vec<(u32, Option<u64>, u64)> {
     let mut best: std::collections::BTreeMap<u32, (u64, bool, Option<u64>)> = Default::default();
     for status in statuses {

@@ -26,7 +26,7 @@ pub struct RunResult {
     pub mix: String,
     /// The number of faults of each kind that were injected and undone.
     pub fired: BTreeMap<FaultKind, u64>,
-    /// How often each kind of fault was injected again because it had had no effect so far.
+    /// How often each kind of fault was injected again because the earlier attempts had no effect.
     pub redrawn: BTreeMap<FaultKind, u64>,
     /// The number of acknowledged samples, which had to be stored.
     pub acked: u64,
@@ -51,8 +51,8 @@ pub struct RunResult {
     pub violations: BTreeMap<String, u64>,
     /// The first violations, each with its rule and what was seen.
     pub shown: Vec<(String, String)>,
-    /// A description of the first time bounds that were missed while the nodes were starved of CPU time. Such misses
-    /// make the run void.
+    /// A description of the first few time bounds that were missed while the nodes were starved of CPU time. Such
+    /// misses make the run void.
     pub starved: Option<String>,
     /// What kept the run from finishing, such as a fault that could not be injected or undone, or a cluster that did
     /// not heal.
@@ -121,7 +121,8 @@ impl RunResult {
         Ok(())
     }
 
-    /// Returns the result if the run was good, and otherwise an error that describes what went wrong.
+    /// Returns the result if the run finished without a violation, and otherwise an error that describes what went
+    /// wrong.
     pub fn into_result(self) -> Result<RunResult> {
         ensure!(self.is_good(), "{self}\n{:#?}\n{:#?}", self.troubles, self.shown);
         Ok(self)
@@ -152,8 +153,8 @@ impl RunResult {
                 self.starved = Some(shown.join(" "));
                 continue;
             }
-            // Each read-back checks the whole history so far, including the part that an earlier one checked. So its
-            // count replaces the earlier count.
+            // Each read-back checks the whole history so far, including the part that an earlier read-back checked. So
+            // the new count replaces the earlier count.
             self.violations.remove(*checker);
             self.blame(checker, *count, format!("{when}: {}", shown.join(" ")));
         }

@@ -14,7 +14,7 @@ use crate::report::quantile;
 /// Sums over runs.
 #[derive(Debug, Clone, Default)]
 pub struct Totals {
-    /// The number of runs that finished.
+    /// The number of runs that returned a result, including those in `unfinished`.
     pub runs: u64,
     /// Runs that prove nothing.
     pub void: u64,
@@ -34,10 +34,10 @@ pub struct Totals {
     pub clean_stalls: usize,
     /// How often each scenario of an operator's mistake was played. Each counts as a run.
     pub scenarios: BTreeMap<String, u64>,
-    /// Samples that were lost because a mistake destroyed a majority of their replicas. A node reported each loss.
+    /// Samples that were lost because a mistake destroyed a majority of their replicas, and whose loss a node reported.
     pub lost_reported: u64,
-    /// Samples that were lost because they were newer than the disk images of all nodes. No node can detect such a
-    /// loss.
+    /// Samples that were lost because all nodes were restored from disk images that are older than the samples. No node
+    /// can detect such a loss.
     pub lost_unknowable: u64,
 }
 

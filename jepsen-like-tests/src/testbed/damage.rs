@@ -12,7 +12,7 @@ use super::{Rot, Tear, Wal};
 
 /// The size of a disk sector, in bytes.
 const SECTOR: u64 = 512;
-/// The size of a log's block. `HEADER` is the size of the header before each part of a record.
+/// The size in bytes of a block of a write-ahead log. `HEADER` is the size of the header before each part of a record.
 pub(crate) const BLOCK: usize = 32 << 10;
 pub(crate) const HEADER: usize = 7;
 /// The payload size of the record that `Tear::Hole` damages. It covers several sectors.
@@ -20,8 +20,8 @@ const HOLED_BYTES: u64 = 8 << 10;
 /// The number of bits that `rot` flips.
 const FLIPS: usize = 8;
 
-/// Appends a record to the newest log of the database in `data`, removes a part of that record, and returns a
-/// description of the damage. Earlier records are left intact, because they may have been synced.
+/// Simulates a torn write: appends an incomplete record to the newest write-ahead log in the data directory `data`.
+/// Returns a description of the damage. Earlier records are left intact, because they may have been synced.
 pub(super) fn tear_log_tail(data: &Path, wal: Wal, tear: Tear) -> Result<String> {
     let (path, length) = newest_log(data, wal)?;
     let payload_bytes = match tear {
@@ -94,7 +94,7 @@ pub(super) fn rot(data: &Path, what: Rot, seed: u64) -> Result<String> {
         },
         Rot::Sst => {
             let all = files(&database(data), |name| name.ends_with(".sst"))?;
-            // A new node has no table until its first flush.
+            // A new node has no SST file until its first flush, so the journal is damaged instead.
             if all.is_empty() {
                 return rot(data, Rot::Wal(Wal::Journal), seed);
             }

@@ -166,8 +166,8 @@ impl Disk {
         mounted.with_context(|| format!("can't get {what}"))
     }
 
-    /// Unmounts the disk, and waits until the kernel has released the file system. Another mount namespace can keep it
-    /// alive. Mounting before it is released would reuse the file system that `power_off` shut down.
+    /// Unmounts the disk, and waits until the kernel has released the file system, which another mount namespace can
+    /// keep alive. A mount before the release would reuse the file system that `power_off` shut down.
     fn unmount(&self) -> Result<()> {
         let what = format!("{} to be unmounted", self.mountpoint.display());
         wait::until(&what, UNMOUNT, || {
@@ -202,7 +202,7 @@ pub fn power_off(mountpoint: &Path) -> Result<()> {
         .with_context(|| format!("can't shut down the file system at {}", mountpoint.display()))
 }
 
-/// `FS_IOC_SHUTDOWN` with `EXT4_GOING_FLAGS_NOLOGFLUSH`: not even the journal is flushed.
+/// Calls the ioctl `FS_IOC_SHUTDOWN` with `EXT4_GOING_FLAGS_NOLOGFLUSH`, so that not even ext4's journal is flushed.
 #[allow(unsafe_code)] // there is no safe call for it
 fn shut_down(file_system: &File) -> rustix::io::Result<()> {
     const FS_IOC_SHUTDOWN: rustix::ioctl::Opcode = rustix::ioctl::opcode::read::<u32>(b'X', 125);

@@ -117,7 +117,7 @@ impl Testbed {
         at_once(&hosts, |host| host.lock().disk.power_on()).map(|_| ())
     }
 
-    /// Mounts a disk with ext4's default options from now on, instead of the stricter ones. The node must be down.
+    /// Mounts a disk with ext4's default options from now on, instead of with `noauto_da_alloc`. The node must be down.
     pub fn mount_by_default(&self, id: u64) -> Result<()> {
         let mut state = self.host(id)?.lock();
         state.ensure_down(id)?;
@@ -181,7 +181,7 @@ impl Testbed {
         self.network()?.set_link(self.host(id)?.id, false)
     }
 
-    /// Plugs a node in again. Its cuts stay.
+    /// Plugs a node in again. Cuts of the node's links remain.
     pub fn link_up(&self, id: u64) -> Result<()> {
         self.network()?.set_link(self.host(id)?.id, true)
     }
@@ -196,7 +196,7 @@ impl Testbed {
         sending::uncap(&self.names, self.host(id)?.id)
     }
 
-    /// Resets every TCP connection on which a node sends anything to these peers, and every new one.
+    /// Resets a node's TCP connections to these peers, both open and new, as soon as the node sends anything on them.
     pub fn reset_connections(&self, id: u64, to: &[Peer]) -> Result<()> {
         sending::reset(&self.names, self.host(id)?.id, to)
     }

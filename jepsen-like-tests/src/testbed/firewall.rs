@@ -33,7 +33,7 @@ pub(super) fn refuse_peer(names: &Names, from: u64, to: u64, refusal: Refusal) -
     filter(names, to, "input", &packets, REJECT)
 }
 
-/// Closes a port of the orchestrator for one node, and resets its connections there.
+/// Closes a port of the orchestrator (the test's process) for one node, and resets the node's connections to that port.
 pub(super) fn refuse_server(names: &Names, node: u64, port: u16) -> Result<()> {
     let packets = format!("ip daddr {} tcp dport {port}", names.clients_address());
     filter(names, node, "output", &packets, REJECT)
@@ -45,7 +45,7 @@ pub(super) fn drop_large(names: &Names, from: u64, to: u64) -> Result<()> {
     filter(names, to, "input", &packets, "drop")
 }
 
-/// Removes all filters of a node.
+/// Removes all filters that this module has added to a node.
 pub(super) fn open(names: &Names, node: u64) -> Result<()> {
     // The table is added first, because nft refuses to delete a table that doesn't exist.
     let script = format!("add table {TABLE}\ndelete table {TABLE}\n");

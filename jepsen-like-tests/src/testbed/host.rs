@@ -108,7 +108,7 @@ impl Host {
         state.await_entry(&self.launch.namespace)?;
         match state.running_pid(self.id) {
             Ok(pid) => state.cpu.join(pid),
-            // The process has already ended. The caller can ask for its exit status.
+            // The process has already ended. That is no error here, because the caller can ask for its exit status.
             Err(_) => Ok(()),
         }
     }
@@ -205,7 +205,7 @@ impl State {
         })
     }
 
-    /// The pid of the process that runs.
+    /// Returns the pid of the node's process. Fails if the process isn't running.
     pub(super) fn running_pid(&mut self, id: u64) -> Result<u32> {
         self.look();
         match &self.running {

@@ -400,7 +400,7 @@ pub(crate) fn flag((key, value): &(String, String)) -> String {
     format!("--{}={value}", key.replace(['.', '_'], "-"))
 }
 
-/// Does something to several nodes in parallel.
+/// Calls `act` for all items in parallel, and returns the results in the order of the items.
 fn at_once<T: Sync, R: Send>(all: &[T], act: impl Fn(&T) -> Result<R> + Sync) -> Result<Vec<R>> {
     std::thread::scope(|scope| {
         let running: Vec<_> = all.iter().map(|one| scope.spawn(|| act(one))).collect();

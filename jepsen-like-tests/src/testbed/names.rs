@@ -95,12 +95,13 @@ impl Names {
         [0x02, b'q', b'b', high, low, last]
     }
 
-    /// Returns the testbed's directory if its disks are in memory.
+    /// Returns the directory of the disk images if the disks are in memory.
     pub(super) fn in_memory(&self) -> PathBuf {
         Path::new("/dev/shm").join(self.base())
     }
 
-    /// Returns the testbed's directory if its disks are on a real disk. `/tmp` isn't used, because it may be in memory.
+    /// Returns the directory of the disk images if the disks are on a real disk. `/tmp` isn't used, because it may be
+    /// in memory.
     pub(super) fn on_disk(&self) -> PathBuf {
         Path::new("/var/tmp").join(self.base())
     }

@@ -13,7 +13,7 @@ pub struct TestbedOptions {
     pub network: Wire,
     /// Where the nodes' disks are.
     pub medium: Medium,
-    /// Size of each disk. It takes space as it fills.
+    /// The size of each disk. Its image is a sparse file, which takes space only as the disk fills.
     pub disk_mib: u64,
     /// The `quorate` binary. If the path is empty, [`crate::process::quorate_binary`] is used, as in other tests.
     pub binary: PathBuf,
@@ -96,7 +96,7 @@ pub enum Peer {
 /// Disturbances of frames on a link. A disturbance of one link overrides a disturbance of all links.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Disturbance {
-    /// The delay in this direction.
+    /// The delay of each frame.
     pub delay_ms: u64,
     /// The largest random delay on top of `delay_ms`. It doesn't reorder frames.
     pub jitter_ms: u64,
@@ -137,7 +137,8 @@ pub struct Switched {
 /// A node's clock.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Clock {
-    /// How far the wall clock is ahead of the true time from now on. A negative value puts it behind.
+    /// The offset of the wall clock from the true time, at the moment when the clock is set. A negative value puts the
+    /// clock behind.
     pub offset_ms: i64,
     /// How fast the clock runs, where 1.0 is correct.
     pub rate: f64,
@@ -219,8 +220,8 @@ pub enum Tear {
 /// One of the two write-ahead logs of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wal {
-    /// The log of Raft entries and votes. Until the journal is enabled, they are in the database's log, which is then
-    /// used instead.
+    /// The log of Raft entries and votes. Until the journal is enabled, entries and votes are in RocksDB's log, and
+    /// this variant then selects that log.
     Journal,
     /// RocksDB's own log, which gets the rows of flushes.
     Database,

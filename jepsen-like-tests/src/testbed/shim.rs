@@ -107,7 +107,7 @@ impl Control {
         self.write(at::DEVICE, &device.to_ne_bytes())
     }
 
-    /// Sets the wall clock. The monotonic clock continues at the same rate if `monotonic_too` is set, and otherwise at
+    /// Sets the wall clock. The monotonic clock runs at `clock.rate` too if `monotonic_too` is set, and otherwise at
     /// the true rate.
     pub(super) fn set_clock(&mut self, clock: Clock) -> Result<()> {
         ensure!(

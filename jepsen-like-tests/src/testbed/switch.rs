@@ -37,7 +37,7 @@ pub(super) struct Switch {
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// The settings of the forwarding thread.
+/// The state that is shared with the forwarding thread: its settings and its counters.
 #[derive(Debug, Default)]
 struct Rules {
     links: Mutex<Links>,
@@ -283,7 +283,8 @@ impl Forwarding {
         match port.tap.read(buffer) {
             Ok(length) => Some(length),
             Err(error) => {
-                // A device that is only down reports EIO, and one that is gone reports EBADFD.
+                // The port stays alive after EIO, which a device reports while it is merely down. A device that is gone
+                // reports EBADFD.
                 port.alive = matches!(
                     error.kind(),
                     std::io::ErrorKind::WouldBlock | std::io::ErrorKind::Interrupted

@@ -39,7 +39,7 @@ pub(super) fn open(device: &str) -> Result<File> {
     Ok(file)
 }
 
-/// `TUNSETIFF`.
+/// Calls the ioctl `TUNSETIFF`, which creates the device and attaches `file` to it.
 #[allow(unsafe_code)] // there is no safe call for it
 fn set(file: &File, request: Request) -> rustix::io::Result<()> {
     const TUNSETIFF: rustix::ioctl::Opcode = rustix::ioctl::opcode::write::<i32>(b'T', 202);
