@@ -184,7 +184,7 @@ impl SeriesId {
             ("instance", format!("writer-{}", self.writer)),
             ("job", job.to_owned()),
         ];
-        // Only some series have this label.
+        // Only some series have the label `zone`.
         let zone = match (kind, self.number % 3) {
             (Kind::Whole | Kind::Storm | Kind::Churn, 0) => Some("east"),
             (Kind::Whole | Kind::Storm | Kind::Churn, 1) => Some("west"),

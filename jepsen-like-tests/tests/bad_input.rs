@@ -16,7 +16,7 @@ use quorate_proto::v1;
 const STALE_MARKER: f64 = f64::from_bits(0x7ff0_0000_0000_0002);
 const MINUTE_MS: i64 = 60_000;
 
-/// The clients of a cluster's first node. Each case marks its series with its name.
+/// The clients of a cluster's first node. Each test case puts its name into the label `case` of its series.
 struct Tester {
     node: String,
     http: Http,
@@ -90,7 +90,7 @@ struct Refused {
     bad: TimeSeries,
     /// The reason, which is the label of the counter of rejected samples and also appears in the response.
     reason: &'static str,
-    /// The number of samples in the bad series, by which that counter has to grow.
+    /// The number of samples in the bad series. The counter of rejected samples has to grow by this number.
     samples: u64,
 }
 

@@ -19,15 +19,17 @@ use crate::report::say;
 use crate::wait;
 
 const RULES: &str = "groups: [{name: g, interval: 1s, rules: [{alert: Broken, expr: broken == 1}]}]";
-/// How long a write or a notification may take. This is shorter than the lookback for a sample.
+/// How long a write and its notification may take. This is shorter than the lookback, so the rule still sees the
+/// sample.
 const LIMIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(100);
 const MAX_BODY_BYTES: usize = 1 << 20;
 
-/// Every event that was caused, with its notifications.
+/// Every event that the workload has caused, with its notifications. An event is the firing or the resolving of an
+/// alert.
 type Events = Arc<Mutex<BTreeMap<AlertEvent, Vec<Notification>>>>;
 
-/// Running alerts. The webhook ends when this is dropped.
+/// The running workload of alerts. The webhook stops when this is dropped.
 #[derive(Debug)]
 pub struct Alerts {
     events: Events,

@@ -14,7 +14,8 @@ use crate::history::Recorder;
 
 /// The writers of [`Load::start_many`]. Their numbers are above those of other loads.
 const MANY_WRITERS: Range<u32> = 100..340;
-/// The smallest number of series in a batch, so that a low rate means fewer requests and not tiny ones.
+/// The minimum number of series in a batch of `start_many`, so that a low rate leads to fewer requests rather than tiny
+/// ones.
 const MIN_BATCH_SERIES: u32 = 100;
 /// The number of clients that the writers of `start_many` share: two for each protocol.
 const SHARED_CLIENTS: u32 = 6;
@@ -58,7 +59,8 @@ impl Load {
         Ok(Load { stop, writers })
     }
 
-    /// Starts enough writers for all shards to get about the same share. Each writes at most once a second.
+    /// Starts enough writers for all shards to get about the same share of the samples. Each writer sends at most one
+    /// batch a second.
     pub fn start_many(nodes: &[Node], samples_per_second: u64, recorder: &Recorder) -> Result<Load> {
         let (stop, stopped) = watch::channel(false);
         let targets = (0..SHARED_CLIENTS).map(|client| Target::new(nodes, client));

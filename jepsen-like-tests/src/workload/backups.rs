@@ -61,7 +61,7 @@ impl Backups {
 }
 
 async fn repeat(client: Client, store: Arc<Store>, stopped: watch::Receiver<bool>) {
-    // The channel closes if the run ends early.
+    // The loop ends on a stop, and also when the channel closes, which happens if the run ends early.
     for number in (1_u64..).take_while(|_| stopped.has_changed().is_ok_and(|has_changed| !has_changed)) {
         tokio::time::sleep(PAUSE).await;
         // Errors are ignored, because each of these calls may fail during faults. If they always fail, the run is void.

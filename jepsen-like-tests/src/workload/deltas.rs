@@ -19,7 +19,7 @@ use crate::wait;
 /// The number of counters. Each is a target of its own, so that they are in several shards.
 const COUNTERS: u32 = 16;
 const INTERVAL: Duration = Duration::from_millis(500);
-/// How long it may take until a delta is acknowledged.
+/// How long a delta is retried until a node acknowledges it.
 const LIMIT: Duration = Duration::from_secs(120);
 
 /// A running sender. Unless it is stopped, it continues as long as the cluster lives.

@@ -19,7 +19,7 @@ pub fn read_level(level: Level) -> ReadLevel {
     }
 }
 
-/// Sends one query.
+/// Sends one query. Returns its result, and the node's report on the shards that it read.
 pub(super) async fn execute(
     client: &Client,
     query: &Query,

@@ -111,8 +111,8 @@ pub async fn start_all(nodes: &[Node], options: WorkloadOptions, recorder: &Reco
     Ok(Workload { probes, ..others })
 }
 
-/// Starts only the probes and a load of a few series, for clusters whose shards have no room for more. Their rates are
-/// divided by `divisor`.
+/// Starts only the probes and a load of a few series, for clusters whose shards have no room for more. The rates of the
+/// probes and of the load are divided by `divisor`.
 pub async fn start_light(nodes: &[Node], shards: u32, divisor: u32, recorder: &Recorder) -> Result<Workload> {
     let load = LoadOptions {
         samples_per_second: LIGHT_LOAD.samples_per_second / u64::from(divisor),

@@ -103,7 +103,7 @@ impl Pace {
         permit
     }
 
-    /// Returns one more permit as soon as one is free, without waiting for the pace.
+    /// Returns an additional permit as soon as one is free, without waiting until the next request is due.
     pub(super) async fn another(&self) -> Option<OwnedSemaphorePermit> {
         self.permits.clone().acquire_owned().await.ok()
     }

@@ -19,10 +19,9 @@ use crate::values::{Batch, FIRST_PROBE, PROBE_METRIC, SeriesId};
 /// The interval of writes, which is the precision with which outages are measured.
 const WRITE_INTERVAL: Duration = Duration::from_millis(25);
 const QUERY_INTERVAL: Duration = Duration::from_millis(100);
-/// The largest number of requests of one probe that wait for their response. It is high because a shard may stall for a
-/// while.
+/// The maximum number of requests of one probe that are in flight. It is high because a shard may stall for a while.
 const MAX_IN_FLIGHT: usize = 200;
-/// How many writers are tried to find one for each shard.
+/// The maximum number of writers that are tried in the search for one writer for each shard.
 const MAX_CANDIDATES: u32 = 2_000;
 /// How far back queries look for the newest sample of a probe. This is longer than any run, because some probes are
 /// written only once, to find their shard.
@@ -231,7 +230,7 @@ async fn query_steadily(
     let _all = permits.acquire_many(MAX_IN_FLIGHT as u32).await;
 }
 
-/// The newest value of each probe, which is its batch number.
+/// Returns the writer number of each probe with its newest value, which is a batch number.
 pub(crate) async fn newest(client: &Client, level: Level) -> Result<Vec<(u32, u64)>, ClientError> {
     // The query's time comes from this process, like the samples' timestamps, because the server's clock may be wrong.
     let response = client

@@ -10,7 +10,7 @@ use crate::values::{Kind, SeriesId};
 /// The window of queries on the series of the bulk load. It is short to keep responses small.
 const LOAD_WINDOW_MS: i64 = 3_000;
 const WINDOW_MS: i64 = 20_000;
-/// The window of queries that compute numbers from a few series.
+/// The window of queries that aggregate the series of `Kind::Late` writers, whose samples may be many minutes old.
 const WIDE_WINDOW_MS: i64 = 25 * 60 * 1_000;
 
 /// The writers whose series can be queried, each with its number of series.
@@ -111,7 +111,7 @@ impl QueryGenerator {
     fn matchers(&mut self, form: Form, writer: u32, series: u32) -> Vec<Matcher> {
         let kind = Kind::of(writer);
         let number = match kind {
-            // These series come and go, so any number may or may not exist.
+            // The series of these writers come and go, so a series with the chosen number may or may not exist.
             Kind::Churn => self.rng.random_range(0..series * 40),
             _ => self.rng.random_range(0..series),
         };

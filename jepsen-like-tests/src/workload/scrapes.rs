@@ -45,7 +45,7 @@ pub struct Cycles {
     pub stalls: usize,
     /// The number of cycles that are empty or incomplete because of a stall.
     pub excused: usize,
-    /// All other cycles that break a rule.
+    /// The violations in all cycles that aren't excused.
     pub violations: Vec<Violation>,
 }
 
@@ -76,7 +76,7 @@ impl Scrapes {
         })
     }
 
-    /// Waits until `client` sees that every target was up after this time.
+    /// Waits until `client` sees that every target was up in a scrape after `after_ms`.
     pub async fn await_up(&self, client: &Client, after_ms: i64) -> Result<()> {
         let client = client.with_tenant(self.tenant)?;
         wait::until_async("a scrape of every target", LIMIT, async || {
@@ -130,7 +130,7 @@ impl Scrapes {
         Ok(cycles)
     }
 
-    /// Removes the targets, and waits for their stale markers. Nothing more is written after those.
+    /// Removes the targets, and waits for their stale markers. Nothing is written after the stale markers.
     pub async fn remove(mut self) -> Result<()> {
         self.client.set_scrape_config(self.tenant, "").await?;
         self.tasks.shutdown().await;

@@ -19,8 +19,8 @@ pub(super) const MAX_IN_FLIGHT: usize = 8;
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client waits for one node.
 pub(super) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
-/// How often a remote write is sent again, to another node each time, while its outcome is unknown. Every
-/// third batch is never sent again, so that some outcomes stay unknown.
+/// The maximum number of times that a remote write is resent while its outcome is unknown, each time to the next node.
+/// Every third batch is never resent, so that some outcomes stay unknown.
 const RESENDS: usize = 2;
 
 /// How a writer reaches the cluster.
@@ -142,7 +142,8 @@ pub fn conclude(batch: Batch, result: Result<WriteResult, ClientError>, recorder
                 Some(code) if is_refusal(code) => Stage::Fail,
                 _ => Stage::Info,
             };
-            // A correct client doesn't retry after such an error, so all samples of the batch count as refused.
+            // A correct client doesn't retry after an error that isn't retryable, so all samples of the batch count as
+            // refused. A cancellation is the exception.
             let gives_up = code.filter(|code| !code.retryable() && *code != ErrorCode::Canceled);
             let counts = gives_up.map(|code| refused_whole(batch, code.name()));
             (stage, Vec::new(), counts, Some(error.to_string()))
@@ -233,8 +234,8 @@ fn remote_write_until_known(batch: Batch, nodes: &[Http], first: usize, recorder
     }
 }
 
-/// Returns the outcome of a remote write that got an error status. Agents drop their data on a 4xx, unless it reports a
-/// timeout or a closed connection.
+/// Returns the outcome of a remote write that got an error status. The samples count as refused on a 4xx, because
+/// agents then drop their data. The exceptions are 408 (a timeout) and 499 (a closed connection).
 fn remote_refusal(batch: Batch, response: &Response) -> (Stage, Option<Counts>) {
     if response.status / 100 != 4 || matches!(response.status, 408 | 499) {
         return (Stage::Info, None);

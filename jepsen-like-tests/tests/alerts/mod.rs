@@ -271,7 +271,7 @@ async fn with_five_replicas_alerts_survive_the_loss_of_two() -> Result<()> {
     nodes[..3].iter_mut().try_for_each(|node| node.kill())
 }
 
-/// Applies a rule, and waits for its first tick.
+/// Applies a rule, waits for its first evaluation, and returns the time of an evaluation in Unix milliseconds.
 async fn apply_rule(client: &Client, interval_ms: i64, expr: &str) -> Result<i64> {
     let rules =
         format!("groups: [{{name: g, interval: {interval_ms}ms, rules: [{{alert: Broken, expr: {expr}}}]}}]");

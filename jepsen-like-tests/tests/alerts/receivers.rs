@@ -27,10 +27,10 @@ global:
 /// A notification that was received as a webhook request or as a mail.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Notification {
-    /// The path of the webhook, or the address of the mail.
+    /// The path of the webhook, or the recipient's address for a mail.
     pub(crate) way: String,
     pub(crate) id: String,
-    /// The subject of a mail. For a webhook request, it is the status and the values of the group's labels.
+    /// The subject of a mail. For a webhook request, this field holds the status and the values of the group's labels.
     pub(crate) subject: String,
     pub(crate) at_ms: i64,
 }

@@ -1,5 +1,5 @@
-//! Reads log lines in three ways: it searches for an id in their text and pages through them with Loki's API, and it
-//! tails them by gRPC.
+//! Reads log lines in three ways. With Loki's API, it searches their text for a trace id, and pages through them. With
+//! gRPC, it tails them.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -92,8 +92,8 @@ fn pages(
     ];
     let mut lines = Vec::new();
     let mut cursor = None;
-    // The loop is bounded in case a cursor doesn't advance, with a limit of far more pages than the lines can fill. If
-    // the limit is hit, the checker reports the repeated lines.
+    // The loop is bounded in case a cursor doesn't advance. The limit is far more pages than the lines can fill. If it
+    // is reached, the checker reports the repeated lines.
     let max_pages = 4 * (rounds.len() * usize::from(TRACES * SPANS)).div_ceil(paging.limit);
     for _ in 0..max_pages {
         let parameters = Vec::from_iter(first.iter().cloned().chain(cursor.take()));

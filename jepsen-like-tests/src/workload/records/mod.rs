@@ -60,7 +60,8 @@ impl Shared {
 }
 
 impl Records {
-    /// Starts the writers, a reader for each node, and a follower of lines. Each pauses for `pause` after a request.
+    /// Starts the writers and a reader for each node, and for lines also a client that tails them. Each client waits
+    /// for `pause` after a request.
     pub async fn start(
         signal: Signal,
         nodes: &[Node],
@@ -104,7 +105,7 @@ impl Records {
             threads.push(std::thread::spawn(move || {
                 while !own.is_stopped() {
                     let newest = own.newest.lock().choose(&mut rng).copied().flatten();
-                    // A read may fail while faults go on.
+                    // The error is ignored, because a read may fail during faults.
                     let _answered = newest.map(|newest| read_near(&reader, newest, &mut rng));
                     std::thread::sleep(pause);
                 }

@@ -20,8 +20,8 @@ use crate::wait;
 
 /// The number of rounds that a search covers during faults.
 const RECENT_ROUNDS: u32 = 8;
-/// The number of rounds that one search covers. It is small enough for all their traces to fit in the search's result
-/// limit.
+/// The number of rounds that one search covers after healing. It is small enough for all their traces to fit in the
+/// search's result limit.
 const SEARCHED_ROUNDS: u32 = 200;
 /// The page size of the final reads. Lines with the same stream and time come in groups of even size, so an odd page
 /// size puts page boundaries inside such groups.
@@ -74,7 +74,8 @@ fn settled(level: Level) -> Moment {
     }
 }
 
-/// Reads and searches everything at both read levels. Returns the number of stored records of [`COUNTED`].
+/// Reads and searches everything at the read levels `linearizable` and `local`. Returns the number of stored records of
+/// [`COUNTED`].
 fn read_all(reader: &Reader, traces: &[TraceKey], limit: Duration) -> Result<u64> {
     let began_us = reader.recorder.now_us();
     let stored = wait::until("all traces", limit, || fetch(reader, Level::Linearizable, traces))?;

@@ -33,7 +33,8 @@ pub(super) fn search(
 ) -> Result<()> {
     let query = part.map_or_else(|| "{}".to_owned(), |part| format!("{{ span.part = {part} }}"));
     let mut parameters = vec![("q", query), ("limit", SEARCH_LIMIT.to_string())];
-    // The first and the last range are left open, so that invented spans of any time are found.
+    // The first range of rounds has no start time and the last has no end time, so that spans that nobody sent are
+    // found whatever their time.
     if rounds.start > 0 {
         parameters.push(("start", time_before_s(rounds.start).to_string()));
     }

@@ -55,7 +55,7 @@ impl Writer {
         }
     }
 
-    /// Makes the next change, and returns a trace that it concerns.
+    /// Makes the next change, which is a write or a deletion, and returns one of the traces that it affects.
     pub(super) fn step(&mut self, is_stopped: &dyn Fn() -> bool) -> Result<TraceKey> {
         let RequestKey { writer, round, part } = self.next;
         let position = self.rng.random_range(0..TRACES);
@@ -76,7 +76,7 @@ impl Writer {
             let round = round - self.rng.random_range(1..RESENT_ROUNDS);
             self.write(RequestKey { round, ..self.next }, is_stopped)?;
         }
-        // The parts come in another order in each round, so children may come before their parents.
+        // The parts are sent in a different order in each round, so child spans may arrive before their parents.
         let part = ((u32::from(part) + round) % u32::from(PARTS)) as u8;
         self.write(RequestKey { part, ..self.next }, is_stopped)?;
         self.next.part += 1;
@@ -97,10 +97,10 @@ impl Writer {
             ("content-type", content_type),
             ("x-scope-orgid", tenant_of(request.writer)),
         ];
-        // Some requests are sent with `only_missing`. Like `_bulk` requests with ids, they have no fingerprint for
-        // deduplication, so a delayed attempt would undo a deletion. The tenant with deletions therefore doesn't use
-        // the option. Also, only the first request of a round can use it, because later requests repeat some of that
-        // request's lines.
+        // Some requests are sent with `only_missing`. Like `_bulk` requests with ids, such requests have no fingerprint
+        // for deduplication, so a delayed attempt would undo a deletion. The tenant with deletions therefore doesn't
+        // use the option. Also, only the first request of a round can use the option, because later requests repeat
+        // some lines of the first.
         let is_first = u32::from(request.part) == request.round % u32::from(PARTS);
         let is_compared = self.signal == Signal::Lines && is_first && tenant_of(request.writer) != DELETED;
         let path = format!("{path}{}", if is_compared { "?only_missing=true" } else { "" });

@@ -10,20 +10,20 @@ use super::{Duty, months, steady};
 use crate::retention::{ARCHIVE_PODS, DAY_MS, Order, series_of_pod};
 
 /// The node configuration that this workload needs. A shard has room for the active series and the span metrics, but
-/// not for all the inactive series that it receives.
+/// not for all the series that become inactive over time.
 pub const ARCHIVE_SETTINGS: [(&str, &str); 4] = [
     ("flush.interval", "2s"),
     ("limits.max_series_per_shard", "250"),
     ("limits.retention", "15d"),
     ("backup.interval", "1d"),
 ];
-/// How long after their write the first samples expire. They have been archived by then.
+/// The time from the write of the first samples until they expire. They have been archived by then.
 const EXPIRES_IN_MS: i64 = 15_000;
 /// The age of a day into which nothing is imported after the start, so that only deletions cause its item to be
 /// rewritten.
 const QUIET_AGE_MS: i64 = 8 * DAY_MS;
-/// The name of each local retention, and the values that it is set to. The first is the initial value. The value 0
-/// stops archiving.
+/// The name of each local retention, and the values that the workload gives it. The first value is the initial one. The
+/// value 0 stops archiving.
 const LOCAL_RETENTIONS_MS: [(&str, [i64; 4]); 3] = [
     ("local_retention", [2 * DAY_MS, DAY_MS, 20 * DAY_MS, 0]),
     ("span_local_retention", [2_000, 5_000, 10_000, 0]),

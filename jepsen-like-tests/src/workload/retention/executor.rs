@@ -31,12 +31,13 @@ pub(super) struct Executor {
     pub(super) memory: Mutex<Memory>,
 }
 
-/// What has happened so far.
+/// What the workload has written, deleted and changed so far. A *page* is one write, with a sample for each of its
+/// series at one timestamp.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     /// The timestamps of all pages of the steady series, in order.
     pub(super) times: Vec<i64>,
-    /// What was deleted, and when that was acknowledged.
+    /// The deletions, each with the time at which it was acknowledged.
     pub(super) deleted: Vec<(Instant, Deletion)>,
     /// Pages of short-lived series that were stored.
     pub(super) pages: Vec<Page>,
@@ -44,7 +45,8 @@ pub(super) struct Memory {
     pub(super) inactive: Vec<u32>,
     /// Pods of [`LIMITED`] that have been seen active and were not deleted since.
     pub(super) active: Vec<u32>,
-    /// Samples that are about to expire. No retention that applies to them changes until they have expired.
+    /// Samples that are about to expire. The workload doesn't change any retention that applies to these samples until
+    /// they have expired.
     pub(super) expiring: Option<Deletion>,
     /// The values that the default retention is set to before any random values. They are taken from the end of the
     /// list.
@@ -82,7 +84,7 @@ impl Executor {
         self.next_pod.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// A page with values that no other page has.
+    /// Returns a page with values that no other page has.
     pub(super) fn page(&self, series: impl IntoIterator<Item = u32>, timestamp_ms: i64) -> Page {
         Page {
             number: self.number(),
@@ -185,7 +187,7 @@ impl Executor {
         Ok(kept)
     }
 
-    /// Returns a lower bound of the removal times of all nodes. It assumes that their clocks are right.
+    /// Returns a lower bound of the removal times of all nodes, assuming that the nodes' clocks are right.
     pub(super) async fn removal_ms(&self) -> Result<i64> {
         let asked_ms = now_ms();
         let mut delay_s = 0.0_f64;

@@ -1,5 +1,5 @@
-//! A tenant that is kept at its series limit. Its pods are on different shards over time, so quota has to move between
-//! shards.
+//! The workload of a tenant that is kept at its series limit. New pods land on different shards, so quota has to move
+//! between shards.
 
 use std::ops::Range;
 
@@ -15,8 +15,8 @@ const LATER_LIMITS: Range<u64> = 100..800;
 /// The number of series of a pod.
 pub(super) const POD_SERIES: u32 = 20;
 
-/// Returns one of three writes: current samples for a new pod, old samples for a new pod, or current samples for a pod
-/// that has only old ones. Old samples use no quota.
+/// Returns one of three writes: samples with the current time for a new pod, old samples for a new pod, or samples with
+/// the current time for a pod that has only old samples. Old samples use no quota.
 pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let inactive = &mut executor.memory.lock().inactive;
     let (pod, age_ms) = match rng.random_range(0..4) {
@@ -25,7 +25,8 @@ pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> 
             inactive.push(pod);
             (pod, INACTIVE_MS)
         }
-        // The series of some of these pods are still in memory, and others have become ended series on disk.
+        // Some of these pods still have their series in memory. The series of the others have become ended series on
+        // disk.
         1 if inactive.len() > 1 => (inactive.remove(rng.random_range(0..inactive.len() - 1)), 0),
         _ => (executor.new_pod(), 0),
     };

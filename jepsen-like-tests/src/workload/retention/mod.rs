@@ -30,7 +30,7 @@ pub use read::read_kept;
 /// A kind of recurring request: its interval in milliseconds, and the function that chooses the next request.
 type Duty = (u64, fn(&Executor, &mut StdRng) -> Option<Order>);
 
-/// The recurring requests that every run makes.
+/// The recurring requests of every run without an archive.
 const ALWAYS: [Duty; 6] = [
     (200, steady::next_page),
     (1_300, steady::next_deletion),
@@ -130,7 +130,7 @@ impl RetentionWorkload {
                     };
                     let executor = executor.clone();
                     tokio::spawn(async move {
-                        // The order's outcome is recorded in the history.
+                        // The result is ignored, because `carry_out` has recorded the outcome in the history.
                         let _ = executor.carry_out(order).await;
                         drop(permit);
                     });
@@ -146,8 +146,9 @@ impl RetentionWorkload {
         }
     }
 
-    /// Stops, and waits for the outcome of every request. After [`RetentionWorkload::start_months`], it also undoes
-    /// every shortening of a retention, and uses the quota that deletions have freed. That needs a healed cluster.
+    /// Stops, and waits for the outcome of every request. After [`RetentionWorkload::start_months`] or `start_archive`,
+    /// it also undoes every shortening of a retention. After `start_months`, it also uses the quota that deletions have
+    /// freed. These steps need a healed cluster.
     pub async fn stop(mut self) -> Result<()> {
         self.stop.send_replace(true);
         while let Some(ended) = self.tasks.join_next().await {

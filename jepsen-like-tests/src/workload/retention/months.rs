@@ -18,8 +18,8 @@ use crate::retention::{
 use crate::wait;
 use crate::workload::now_ms;
 
-/// The node configuration that this workload needs. A shard has room for all active series of a light load. When its
-/// inactive series reach that same limit, they become ended series.
+/// The node configuration that this workload needs. The series limit of a shard is high enough for all active series of
+/// a light load. When a shard's inactive series reach that limit too, they become ended series.
 pub const MONTHS_SETTINGS: [(&str, &str); 3] = [
     ("flush.interval", "2s"),
     ("limits.max_series_per_shard", "200"),
@@ -30,7 +30,7 @@ const FIRST_RETENTION_MS: i64 = 15 * DAY_MS;
 /// The values to which the default retention, or the retention of one tenant, is later set.
 const RETENTIONS_MS: [i64; 4] = [MIN_MONTHS_RETENTION_MS, 20 * DAY_MS, 60 * DAY_MS, 60 * DAY_MS];
 /// The final retention. It is longer than all earlier retentions. So if a shard accepts samples that are too old for
-/// those, it must have received the final one.
+/// every earlier retention, it must have received the final one.
 const LAST_RETENTION_MS: i64 = 62 * DAY_MS;
 /// The ages of samples. None is within a day of a retention, so none expires by chance during a run.
 const AGES_MS: [i64; 5] = [INACTIVE_MS, 3 * DAY_MS, 13 * DAY_MS, 25 * DAY_MS, 45 * DAY_MS];
@@ -42,7 +42,7 @@ const MINUTE_MS: i64 = 60_000;
 pub(super) const SERIES: u32 = 10;
 /// The series limit of the limited tenant.
 const MAX_SERIES: u64 = 60;
-/// How long after their write the first samples expire.
+/// The time from the write of the first samples until they expire.
 pub(super) const EXPIRES_IN_MS: i64 = 2_000;
 /// How long a healed cluster may take for each step of `conclude`.
 const WAIT_LIMIT: Duration = Duration::from_secs(60);
@@ -86,7 +86,8 @@ pub(super) async fn prepare(executor: &Executor, expires_in_ms: i64) -> Result<(
     .await?;
     until_done(executor, Order::MaxSeries(MAX_SERIES)).await?;
     let mut memory = executor.memory.lock();
-    // These samples must not be sent again, because after a raised retention they would legitimately be stored.
+    // These samples must not be sent again, because a shard would legitimately store them after the retention has been
+    // raised.
     memory.pages.retain(|stored| *stored != page);
     memory.expiring = Some(Deletion {
         series: page.series,
@@ -109,7 +110,7 @@ fn backfill_of(executor: &Executor, series: impl IntoIterator<Item = u32>, times
     }
 }
 
-/// Sends one page until all of it is stored.
+/// Backfills one page, and retries until all its samples are stored.
 pub(super) async fn backfill_all(
     executor: &Executor,
     series: impl IntoIterator<Item = u32>,
@@ -162,8 +163,8 @@ pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> 
     Some(Order::Write(page))
 }
 
-/// Returns a deletion of some series of a pod. It covers all times, all up to a time, all from a time on, or a few
-/// minutes.
+/// Returns a deletion of some series of a pod. Its time range is unbounded, bounded only at the end, bounded only at
+/// the start, or a few minutes long.
 pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let page = stored_page(executor, rng)?;
     let count = rng.random_range(1..5);

@@ -13,7 +13,8 @@ use crate::workload::{now_ms, read_level};
 const EVERYTHING: &str = "{__name__!=\"\"}";
 const END_MS: i64 = i64::MAX / 2;
 
-/// Asks for samples, and for the list of series. Each request may take `limit`. `recorder` is only used as a clock.
+/// Reads the samples and the list of series from a node. `limit` is the timeout of each request. `recorder` is only
+/// used as a clock.
 pub async fn read_kept(
     node: &Node,
     level: Level,
@@ -48,7 +49,8 @@ pub async fn read_kept(
             let own = retention::read(&series);
             samples.extend(own.with_context(|| format!("nobody writes {}", series.labels))?);
         }
-        // The client joins pieces with the same labels, so only this list shows a series that is there twice.
+        // The client merges pieces of a response that have the same labels, so only this list reveals a series that is
+        // stored twice.
         let (series, _) = client.series(&listing).await.with_context(location)?;
         listed.extend(series.iter().filter_map(retention::number_of));
     }

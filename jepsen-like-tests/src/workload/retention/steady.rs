@@ -9,11 +9,12 @@ use super::executor::{Executor, Memory};
 use crate::retention::{Deletion, KEPT, LATE, MIN_RETENTION_MS, Order, SERIES, tenant_of};
 use crate::workload::now_ms;
 
-/// How old samples are when they are written. They are far enough from the shortest retention that they can't expire
-/// during a run.
+/// The age of samples when they are written. It is so far below the shortest retention that they can't expire during a
+/// run.
 const AGE_MS: i64 = 30 * 60_000;
 
-/// Returns a write of the next timestamp for all series, or now and then of a timestamp whose samples were deleted.
+/// Returns a write of the next timestamp for all series. Now and then it instead returns a write that restores deleted
+/// samples at one timestamp.
 pub(super) fn next_page(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let mut memory = executor.memory.lock();
     if rng.random_ratio(1, 6)
@@ -41,7 +42,7 @@ fn settled_deletion(memory: &Memory, rng: &mut StdRng) -> Option<Deletion> {
     settled.choose(rng).map(|(_, deletion)| deletion.clone())
 }
 
-/// Returns a deletion of a few series over a few pages.
+/// Returns a deletion of a few series, whose time range covers a few consecutive writes.
 pub(super) fn next_deletion(executor: &Executor, rng: &mut StdRng) -> Option<Order> {
     let times = &executor.memory.lock().times;
     let first = rng.random_range(0..times.len().max(1));

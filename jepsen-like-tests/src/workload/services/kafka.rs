@@ -13,7 +13,7 @@ use crate::test_programs::checkout;
 use crate::testbed::Testbed;
 use crate::workload::now_ms;
 
-/// The script's topic with the most partitions.
+/// The topic that has the most partitions in `brokers.py`, the script of the mock brokers.
 const TOPIC: &str = "influx";
 pub(super) const PARTITIONS: u32 = 5;
 
@@ -54,7 +54,7 @@ impl Brokers {
         Ok(self.output.next().context("the Kafka brokers have exited")??)
     }
 
-    /// Appends a message to each partition. Its sample gets the message's timestamp.
+    /// Appends a message to each partition. The sample in a message gets the message's timestamp.
     pub(super) fn produce(&mut self) -> Result<()> {
         for partition in 0..PARTITIONS {
             let line = format!("{CONSUMED};unit={partition} 1");

@@ -38,7 +38,7 @@ const EVALUATED: &str = "evaluated";
 const SCRAPED: &str = "scraped";
 const CONSUMED: &str = "consumed";
 
-/// The number of scraped targets. With this many, every node most likely owns one.
+/// The number of scraped targets. It is high enough that every node most likely owns at least one.
 const TARGETS: u32 = 16;
 const TASK_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval of each kind of request at each node.
@@ -88,7 +88,8 @@ impl Services {
             tasks.extend((0..kafka::PARTITIONS).map(Task::Partition));
             let stopped = stopped.clone();
             probes.spawn_blocking(move || {
-                // The channel closes when the services are dropped.
+                // The loop ends on a stop, and also when the channel closes, which happens when the services are
+                // dropped.
                 while stopped.has_changed().is_ok_and(|has_changed| !has_changed) {
                     brokers.produce()?;
                     std::thread::sleep(TASK_INTERVAL);

@@ -21,7 +21,7 @@ use crate::lines;
 use crate::spans::RequestKey;
 use crate::workload::now_ms;
 
-/// The number of series in a write. With this many, a write reaches each of eight shards.
+/// The number of series in a write. It is high enough for a write to reach all eight shards.
 const SERIES: u32 = 64;
 /// The timeout of a command. It is longer than the checker's time bound, so that the checker sees a command that hangs.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
