@@ -585,8 +585,8 @@ fn out_of_order(tester: &Tester, now_ms: i64) -> Result<()> {
         )])
     };
     let before = tester.rejected("out_of_order")?;
-    // Samples that are in order are accepted at any age. The later cases are out of order: within the window of 30
-    // minutes, at its edge, and beyond it.
+    // Samples that are in order are accepted at any age. The cases after the third are out of order: just within the
+    // window of 30 minutes, just beyond it, well within it, and a repetition of a stored sample.
     for (minutes, status) in [
         (600, 204),
         (60, 204),
@@ -652,7 +652,7 @@ fn too_large(tester: &Tester, now_ms: i64) -> Result<()> {
 fn slow_sender(tester: &Tester, now_ms: i64) -> Result<()> {
     let body = remote_write::encode(vec![good("slow", now_ms)])?;
     let bytes = body.iter().map(|byte| vec![*byte]).cycle();
-    // The sender trickles the bytes of a body that never ends. The node waits ten seconds for all of it.
+    // The sender trickles the bytes of a body that never ends. The node waits at most ten seconds for a whole body.
     let started = std::time::Instant::now();
     let until = Duration::from_secs(25);
     let pieces = bytes.take_while(|_| started.elapsed() < until);

@@ -1,4 +1,4 @@
-//! Reads are spread over the replicas as `read.balance` says.
+//! Tests that reads are spread over the replicas according to the setting `read.balance`.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ fn answered(servers: &[Server]) -> Result<Vec<f64>> {
         .collect()
 }
 
-/// Starts three nodes of these weights.
+/// Starts three nodes with these weights, and with `policy` as the value of `read.balance`.
 fn start(
     directory: &std::path::Path,
     policy: &str,

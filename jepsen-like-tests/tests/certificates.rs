@@ -91,8 +91,8 @@ impl Secured {
         Ok(self.servers.iter().map(node).collect())
     }
 
-    /// Waits until each node accepts new connections that use the certificates in `folder`, or refuses them if
-    /// `is_taken` is false.
+    /// Waits until each node accepts new connections that use the certificates in `folder`. If `is_taken` is false,
+    /// waits until each node refuses them.
     fn await_taken(&self, folder: &str, is_taken: bool) -> Result<()> {
         self.seen_by(folder)?.iter().try_for_each(|node| {
             wait::until(
@@ -122,8 +122,9 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
     let trust = |authorities: &str| {
         (1..=3).try_for_each(|id| cluster.replace(&format!("live/node-{id}/ca.crt"), authorities))
     };
-    // The senders already have their new certificate. Whether the old administrator can connect shows which files the
-    // nodes have read.
+    // The senders use the new administrator's certificate from the start. The old administrator now trusts only the new
+    // authority. So it can connect only after a node has read its new certificate, and only until the node stops
+    // trusting the old authority.
     cluster.replace("new/admin/ca.crt", &both)?;
     cluster.replace("live/admin/ca.crt", &new)?;
     trust(&both)?;
@@ -177,7 +178,8 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
         verdict.acked as f64 / loaded_s,
         failed.len()
     ));
-    // An overloaded machine may refuse writes, which has nothing to do with the certificates.
+    // Failed writes are tolerated on an overloaded machine, which may refuse writes for reasons that have nothing to do
+    // with the certificates.
     let is_overloaded = verdict.acked as f64 / loaded_s < 0.9 * samples_per_second as f64;
     verdict.into_result()?;
     ensure!(

@@ -1,4 +1,5 @@
-//! Short runs of overlapping faults on real processes, power cuts of all voters among them. Everything is encrypted.
+//! Short runs of overlapping faults on real processes, including power cuts of all voters. All connections are
+//! encrypted.
 
 use std::path::Path;
 use std::time::Duration;
@@ -50,7 +51,7 @@ fn nothing_archived_is_lost_and_service_goes_on_without_the_store() -> Result<()
     run_faults(ARCHIVE, 15).map(drop)
 }
 
-/// Runs a mix in which faults begin for `seconds`, or as long as `QUORATE_TEST_SECONDS` says. Returns `None` if the
+/// Runs a mix, and injects faults for `seconds`, unless `QUORATE_TEST_SECONDS` overrides that. Returns `None` if the
 /// machine can't run a testbed.
 fn run_faults(mix: Mix, seconds: u64) -> Result<Option<RunResult>> {
     let name = mix.name;

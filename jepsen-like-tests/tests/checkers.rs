@@ -67,7 +67,7 @@ async fn all_workloads_pass_all_checks_and_exercise_them() -> Result<()> {
     cluster.stop()
 }
 
-/// Returns a summary of the operations that were answered. Fails if some kind of operation never was.
+/// Returns a summary of the operations that got a response. Fails if some kind of operation never got one.
 fn exercised(history: &[Operation]) -> Result<String> {
     let mut acked: BTreeMap<&str, u64> = BTreeMap::new();
     let mut refused = 0;

@@ -16,8 +16,8 @@ use quorate_jepsen_like_tests::workload::now_ms;
 use quorate_jepsen_like_tests::{readback, turn, wait};
 
 const HEAL: Duration = Duration::from_secs(90);
-/// The time within which a node must notice a fault. That takes a second or two, or somewhat longer on a busy machine.
-/// If the node didn't notice the fault, a request would take the full [`DEADLINE`].
+/// The time within which a node must notice a fault. Noticing takes a second or two, or somewhat longer on a busy
+/// machine. If the node didn't notice the fault, a request would take the full [`DEADLINE`].
 const SOON: Duration = Duration::from_secs(30);
 const DEADLINE: Duration = Duration::from_secs(90);
 /// The clients' timeout.
@@ -193,7 +193,8 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
     let first = nodes.first().context("no node")?;
     ensure!(write(first, 1)?.status == STORED, "a healthy cluster refused");
 
-    // First one node is full. The others take over its leaderships, and its clients are affected only briefly.
+    // First, the disk of one node is filled. The other nodes take over its leaderships, and its clients are affected
+    // only briefly.
     testbed.fill_disk(first.id, 64 << 20)?;
     let low = |node: &Node| http(node).figure("quorate_disk_reserve_reached");
     wait::until("the reserve to be reached", SOON, || {
@@ -213,7 +214,7 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
     let found = count(&read(first, "linearizable")?)?;
     ensure!(found == 2 * SERIES, "{found} series");
 
-    // Then all nodes are full. They refuse writes, but still answer reads.
+    // Then the disks of all nodes are filled. The nodes refuse writes, but still answer reads.
     for node in nodes.iter().skip(1) {
         testbed.fill_disk(node.id, 64 << 20)?;
         wait::until("the reserve to be reached", SOON, || {

@@ -144,7 +144,7 @@ async fn deleted_samples_are_gone_everywhere_and_stay_so() -> Result<()> {
         write(&client, &mut model, metric, early.clone(), value).await?;
     }
     flushed(&servers).await?;
-    // After this, some samples are in tables, and others only in memory and the log.
+    // After these writes, some samples are flushed, and others are only in memory and in the log.
     for metric in ["gone", "kept", "holed"] {
         write(&client, &mut model, metric, late.clone(), value).await?;
     }

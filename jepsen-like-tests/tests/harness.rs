@@ -22,7 +22,7 @@ use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::{Request, Response, Status, Streaming};
 
 const SHARDS: u32 = 4;
-/// The faults that concern samples hit one sample in this many.
+/// A fault that affects samples hits one sample in this many.
 const ONE_IN: u64 = 997;
 
 /// What a server does wrong.

@@ -19,8 +19,8 @@ use rand::rngs::StdRng;
 const KILLS: u64 = 3;
 /// The load. `QUORATE_TEST_RATE` overrides it.
 const SAMPLES_PER_SECOND: u64 = 50_000;
-/// The shortest outage that fails the test. The test prints the actual duration, which is about a second on an idle
-/// machine.
+/// An outage of this length or longer fails the test. The test prints the actual duration, which is about a second on
+/// an idle machine.
 const OUTAGE: Duration = Duration::from_secs(30);
 const HEAL: Duration = Duration::from_secs(120);
 

@@ -270,8 +270,8 @@ async fn wiped_nodes_do_not_bootstrap_a_second_cluster() -> Result<()> {
         async || cluster_of(second).await.is_some() || cluster_of(third).await.is_some(),
     )
     .await?;
-    // The node that has data comes back. Alone, it can't know what the other two nodes had stored. Even so, no new
-    // cluster may be bootstrapped.
+    // The node that has data comes back. Alone, it can't know what the other two nodes had stored. Even so, the nodes
+    // must not bootstrap a new cluster.
     let _first = first.start()?;
     never("a second cluster", async || {
         let other = async |server: &Server| cluster_of(server).await.is_some_and(|other| other != id);

@@ -1,4 +1,5 @@
-//! A node joins, one is drained and undrained, and one is removed, while nodes are killed at the steps of each.
+//! Tests changes of membership: one node joins, one is drained and undrained, and one is removed. Nodes are killed at
+//! the steps of each change.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Plays one mistake of each kind that operators make. The seed chooses which. To play all of them, run `make jepsen
-//! ARGS="--mixes operator"`.
+//! Tests one operator's mistake of each kind. The seed chooses the mistake within its kind. To test all mistakes, run
+//! `make jepsen ARGS="--mixes operator"`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -44,7 +44,7 @@ fn conda_no_step_loses_an_archive_in_minio() -> Result<()> {
     play_sequences(Script::RandomIn(StoreKind::Minio), 2)
 }
 
-/// Plays `usual` sequences of `script`, or as many as `QUORATE_TEST_ROUNDS` says.
+/// Plays `usual` sequences of `script`. `QUORATE_TEST_ROUNDS` overrides that number.
 fn play_sequences(script: Script, usual: u64) -> Result<()> {
     let sequences = number_from_env("QUORATE_TEST_ROUNDS", usual);
     let scenarios = (0..sequences).map(|_| Scenario::Archive(script));
@@ -67,7 +67,7 @@ fn play_sequences(script: Script, usual: u64) -> Result<()> {
     Ok(())
 }
 
-/// Plays scenarios, which must all pass. Their seeds count up.
+/// Plays scenarios, which must all pass. They get consecutive seeds, beginning with `seed`.
 fn play(scenarios: impl Iterator<Item = Scenario> + Send, seed: u64) -> Result<Vec<ScenarioResult>> {
     let _turn = turn::take()?;
     let options = ScenarioOptions {

@@ -41,7 +41,8 @@ fn prometheus_loses_to_a_power_cut_and_nothing_to_a_kill() {
         return;
     }
     let _turn = turn::take().unwrap();
-    // Prometheus writes its log before it responds, and syncs it much later.
+    // Prometheus writes its write-ahead log before it responds, but syncs it much later. So a kill loses nothing,
+    // whereas a power cut does.
     for killed in struck(Subject::Prometheus, Strike::Kill) {
         assert_eq!((killed.lost, killed.wrong, killed.reach_s), (0, 0, 0.0));
     }

@@ -23,8 +23,8 @@ const HEAL: Duration = Duration::from_secs(60);
 const TOLERANCE: f64 = 1e-12;
 /// The metric that counts the bytes which a node has received from other nodes for queries.
 const RECEIVED: &str = "quorate_read_received_bytes_total";
-/// The maximum number of bytes that a node may receive from its peers for a short list. Receiving all series of three
-/// shards would take about 6,000.
+/// The maximum number of bytes that a node may receive from its peers for a short list, such as a list of label values.
+/// Receiving all series of three shards would take about 6,000 bytes.
 const MAX_LIST_BYTES: f64 = 1_500.0;
 /// The number of series of the metric `dense`, which are all in one shard. Ten minutes of their samples fill almost
 /// three parts of a streamed response.
@@ -58,7 +58,8 @@ type SamplesByLabels = BTreeMap<String, Vec<(i64, f64)>>;
 #[tokio::test(flavor = "multi_thread")]
 async fn an_answer_does_not_depend_on_where_it_is_worked_out() -> Result<()> {
     let _turn = turn::take()?;
-    // `Cluster::start` returns once every shard has a leader. No single node knows all leaders.
+    // `Cluster::start` returns once every shard has a leader. The test doesn't call `await_leaders`, because no single
+    // node knows all leaders.
     let cluster = Cluster::start(5)?;
     let end_ms = now_ms() / STEP_MS * STEP_MS;
     fill(&cluster, end_ms).await?;
@@ -148,7 +149,7 @@ fn check_partial_query(asked: &Node) -> Result<()> {
     Ok(())
 }
 
-/// Federation and remote read can't say that shards are missing, so they must fail.
+/// Checks that federation and remote read fail when shards are missing, because their responses can't carry a warning.
 fn check_reads_without_warnings(asked: &Node, end_ms: i64) -> Result<()> {
     let http = Http::new(&asked.http, HEAL);
     let federated = http.get("/federate?match[]=p_temperature&partial_response=true")?;
@@ -382,7 +383,7 @@ fn request(node: &Node, path: &str, parameters: &[(&str, &str)]) -> Result<Respo
     Http::new(&node.http, HEAL).get(&format!("/api/v1/{path}?{query}"))
 }
 
-/// The values of a result.
+/// Returns the samples of a query result, keyed by the labels of their series.
 fn values(data: &Value) -> Result<SamplesByLabels> {
     let sample = |pair: &Value| -> Result<(i64, f64)> {
         let time = pair[0].as_f64().context("no time")?;

@@ -147,7 +147,7 @@ async fn every_node_protocol_and_level_agrees() -> Result<()> {
     cluster.stop()
 }
 
-/// Writes counters of several modes and a gauge for each host, to all nodes in turn.
+/// Writes counters of several modes and a gauge for each host, to all nodes in turn. Returns the number of samples.
 async fn fill(cluster: &Cluster, end_ms: i64) -> Result<u64> {
     let client = cluster.client().connect()?;
     let mut samples = 0;

@@ -12,7 +12,7 @@ use quorate_jepsen_like_tests::{turn, wait};
 
 const LIMIT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(50);
-/// The writes that have to be acknowledged between two faults.
+/// The number of writes that have to be acknowledged between two faults.
 const WRITES: usize = 20;
 
 #[tokio::test(flavor = "multi_thread")]

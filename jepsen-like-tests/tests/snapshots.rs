@@ -13,8 +13,8 @@ use quorate_jepsen_like_tests::workload::now_ms;
 use quorate_jepsen_like_tests::{readback, turn, wait};
 
 const HEAL: Duration = Duration::from_secs(120);
-/// The number of batches. Each adds one entry to every shard's log. It exceeds the few hundred flushed entries that a
-/// node keeps, so that the logs get purged.
+/// The number of batches. Each batch adds one entry to every shard's log. The number exceeds the few hundred flushed
+/// entries that a node keeps, so that the logs get purged.
 const BATCHES: u64 = 900;
 const SERIES: u64 = 64;
 
@@ -49,7 +49,7 @@ fn purged(server: &Server, shards: impl Iterator<Item = u32>) -> Result<Vec<u32>
     Ok(purged)
 }
 
-/// The replica ids of the voters on a node, by group.
+/// Returns each group with the replica id of its voter on `node`, or with `None` if it has no voter there.
 fn voters(status: &StatusResponse, node: u64) -> Vec<(u32, Option<u64>)> {
     let voter = |group: &quorate_client::GroupStatus| {
         let own = group.replicas.iter().find(|r| r.node == node && r.voter);
@@ -108,7 +108,8 @@ async fn a_wiped_node_is_filled_by_snapshots_also_when_killed_midway() -> Result
     written += write_batches(first, BATCHES..BATCHES + 20).await?;
     let started = Instant::now();
     *victims = victim.start()?;
-    // Kill the node once it has its first new replica. If it is slow enough, it then has some groups and lacks others.
+    // Kill the node once it has its first new replica. If its recovery is slow enough, it then has some groups and
+    // lacks others.
     let midway = wait::until_async("the first new replica", HEAL, async || {
         let replaced = replaced(first, victim, &before).await?;
         ensure!(replaced > 0, "none yet");

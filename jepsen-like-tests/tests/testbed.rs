@@ -166,7 +166,7 @@ async fn power_cuts_show_whether_nodes_sync() -> Result<()> {
         testbed.disk_fault(id, DiskFault::FsyncLies)?;
     }
     write(&testbed, "not synced").await?;
-    // Only two nodes must have skipped a sync so far, because the third may be a spare, which syncs later.
+    // Only two nodes are required to have skipped a sync by now, because the third may be a spare, which syncs later.
     let skipped = testbed
         .ids()
         .into_iter()
@@ -285,7 +285,7 @@ async fn failing_disks_are_seen_by_nodes() -> Result<()> {
             Ok(())
         })?;
         let slow = matches!(fault, DiskFault::SlowWrites { .. });
-        // A node whose log has a hole can't continue, and exits.
+        // After a failed write, the node's log has a hole, so the node must exit. Slow writes don't make it exit.
         let exit = (!slow)
             .then(|| testbed.await_exit(3, HEAL))
             .transpose()
@@ -364,7 +364,7 @@ async fn clocks_and_resources_of_a_node_alone_change() -> Result<()> {
     let Some((_turn, testbed)) = testbed(TestbedOptions::default())? else {
         return Ok(());
     };
-    // How far the clock by which a node evaluates queries is ahead of the test's.
+    // Returns the number of seconds by which a node's clock, as queries see it, is ahead of the test's clock.
     let ahead_s = |id| -> Result<f64> {
         let data = Http::new(&http(&testbed, id)?, HEAL).api("/api/v1/query", &[("query", "time()")])?;
         let time = data["result"][1].as_str().context("no time")?.parse::<f64>()?;

@@ -1,4 +1,5 @@
-//! A load balancer for one sender. It forwards the nodes' responses, and exposes its sender to each fault.
+//! A load balancer for one sender. It forwards the nodes' responses, and makes sure that its sender encounters each
+//! fault.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,7 +39,7 @@ pub(super) enum Fault {
 #[derive(Default)]
 struct State {
     fault: Option<Fault>,
-    /// How many more writes have to hit the fault. After them, the second node gets the requests.
+    /// The number of writes that still have to hit the fault. When it is 0, the second node gets the requests.
     failures_due: usize,
     /// Whether a write has succeeded since the last one that hit the fault.
     has_recovered: bool,
@@ -70,8 +71,8 @@ impl Balancer {
 
     pub(super) fn expect(&self, fault: Fault) {
         let mut state = self.state.lock();
-        // A 503 is returned twice. Some senders retry once by default, which would hide that a recipe lacks the setting
-        // for retries.
+        // A 503 is returned twice. Some senders retry once by default, so a single 503 wouldn't reveal that a sender's
+        // example configuration lacks the setting for retries.
         let failures = if fault == Fault::Unavailable { 2 } else { 1 };
         state.fault = Some(fault);
         state.failures_due = failures;

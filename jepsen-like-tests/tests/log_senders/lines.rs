@@ -10,12 +10,13 @@ const DIGITS: usize = 5;
 /// The maximum number of lines that a query returns. A sender needs a quarter of an hour to write this many.
 const MAX_LINES: usize = 10_000;
 
-/// The text of a line. Its quotes, backslash and letters have to survive each recipe's templates.
+/// Returns the text of a line. Its quotes, backslash and non-ASCII letter have to survive the templates in each
+/// sender's example configuration.
 pub(super) fn text(sender: &str, number: usize) -> String {
     format!(r#"sender={sender} {NUMBER_KEY}{number:0DIGITS$} path="C:\tmp" city=Zürich"#)
 }
 
-/// The numbers of the lines in a text or in the body of a request.
+/// Returns the line numbers that occur in a text or in the body of a request.
 pub(super) fn numbers_in(text: &str) -> impl Iterator<Item = usize> {
     let rests = text.split(NUMBER_KEY).skip(1);
     rests.filter_map(|rest| rest.get(..DIGITS)?.parse().ok())

@@ -1,4 +1,4 @@
-//! The senders, and how each is started with its recipe from `examples/logs`.
+//! The senders, and how each is started with its *recipe*, which is its example configuration in `examples/logs`.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use self::Program::{FluentBit, Fluentd, Node, NodeBehindNginx, Python, Rebuilt, 
 use self::Promise::{Acknowledged, AtLeastOnce, Once, SinceRestart};
 use self::Way::{Grpc, Http, Syslog};
 
-/// The address in the recipes.
+/// The node address that the recipes contain. The tests replace it.
 const HTTP: &str = "127.0.0.1:7400";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -102,8 +102,8 @@ const SENDERS: &[Sender] = &[
 ];
 
 /// Returns the senders whose names contain one of the words in `QUORATE_TEST_SENDERS`, or all senders if that isn't
-/// set. Debian has neither Fluent Bit nor Fluentd, so each of these is included only if an environment variable names
-/// its program.
+/// set. Debian has neither Fluent Bit nor Fluentd, so each of the two is included only if an environment variable gives
+/// the path of its program.
 pub(super) fn selected() -> Vec<&'static Sender> {
     let words = std::env::var("QUORATE_TEST_SENDERS").unwrap_or_default();
     let is_wanted = |sender: &&Sender| words.split(',').any(|word| sender.name.contains(word));
@@ -159,7 +159,7 @@ impl Site {
         Ok(path)
     }
 
-    /// Returns the recipe of a shipper that takes its address as a single string, with this site's address.
+    /// Returns the recipe of a sender that takes its address as a single string, with this site's address filled in.
     fn with_address(&self, file: &str) -> Result<String> {
         recipe(file, &[(HTTP, &self.address)])
     }
@@ -311,7 +311,7 @@ fn libraries() -> Result<PathBuf> {
         .context("rsyslog has no modules")
 }
 
-/// A program of the packages that `make test-senders` has unpacked.
+/// Returns a command that runs a program from the packages that `make test-senders` has unpacked.
 fn unpacked(program: &str) -> Result<Command> {
     let root = path_in("QUORATE_TEST_SHIPPERS")?;
     let libraries = libraries()?;

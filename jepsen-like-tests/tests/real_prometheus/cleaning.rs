@@ -73,8 +73,8 @@ async fn a_pair_and_aggregates_outlive_a_server_and_a_node() -> Result<()> {
     drop(servers.remove(elected.replica.as_str()));
     stop.send_replace(true);
     let mut stored = stored_past(&client, now_ms() + 3_500).await?;
-    // Only samples since the last election are checked. The HA timeout is so short that any earlier stall of the
-    // cluster may have got the other server elected.
+    // Only samples since the last election of an HA server are checked. The failover timeout is so short that an
+    // earlier stall of the cluster may have caused the election of the other server.
     stored.retain(|(time_ms, _)| *time_ms > elected.elected_ms);
 
     let (_, survivor) = servers.pop_first().context("no server")?;
