@@ -400,7 +400,7 @@ async fn clocks_and_resources_of_a_node_alone_change() -> Result<()> {
     })?;
     testbed.restore_cpu(1)?;
 
-    // All file descriptors below 8 are already in use.
+    // All file descriptors below 8 are already in use, so with this limit the node can't accept a connection.
     testbed.limit_files(2, 8)?;
     let refused = Http::new(&http(&testbed, 2)?, NEVER).get("/-/ready");
     ensure!(refused.is_err(), "a node without files accepted a connection");
@@ -464,7 +464,7 @@ async fn a_cluster_works_over_a_bad_network() -> Result<()> {
     testbed.cut(&cut_off(1, &testbed))?;
     write(&testbed, "cut").await?;
     testbed.heal_network()?;
-    // The node fails reads until it has contact with the others again.
+    // The read is retried, because the node fails reads until it has contact with the other nodes again.
     wait::until_async("the healed node to read", HEAL, async || {
         ensure!(
             count(&testbed, 1, "cut", HEAL).await? == 100,

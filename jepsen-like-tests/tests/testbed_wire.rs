@@ -108,7 +108,8 @@ impl Ends {
         Ok(numbers)
     }
 
-    /// Returns all ordered pairs of peers for which a datagram gets from the first peer to the second.
+    /// Returns all ordered pairs of peers for which a datagram gets from the first peer to the second. It waits longer
+    /// for the pairs in `expected`.
     fn connected(&self, expected: &[(Peer, Peer)]) -> Result<Vec<(Peer, Peer)>> {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let mut connected = Vec::new();
@@ -218,7 +219,7 @@ fn check_established(testbed: &Testbed) -> Result<()> {
         .context("a byte came through the cut")?;
     ensure!(error.kind() == ErrorKind::WouldBlock, "{error}");
     testbed.heal_network()?;
-    // TCP retransmits the byte after its own timeout, which doubles with each attempt.
+    // The read timeout is long, because TCP retransmits the byte only after a timeout that doubles with each attempt.
     to.set_read_timeout(Some(Duration::from_secs(10)))?;
     to.read_exact(&mut bytes)?;
     ensure!(&bytes == b"2", "{bytes:?}");

@@ -28,7 +28,7 @@ const REQUESTS: usize = 10;
 const INTERNAL: u64 = 1;
 const SERVER: u64 = 2;
 const CLIENT: u64 = 3;
-/// The spans of a request. Each is the parent of the next.
+/// The service and the kind of each span of a request. Each span is the parent of the next.
 const CHAIN: [(&str, u64); 6] = [
     ("traefik", SERVER),
     ("traefik", CLIENT),
@@ -58,7 +58,7 @@ fn conda_every_request_has_a_whole_trace_though_nodes_are_killed() -> Result<()>
 
 fn play(servers: &[Server], directory: &Path) -> Result<()> {
     let mut nodes = start_all(servers, LIMIT)?;
-    // Traefik drops its spans if it can't connect, so its node stays up.
+    // Traefik drops its spans if it can't connect, so it exports to the first node, which is never killed.
     let (services, front) = start_examples(directory, &servers[0], &servers[1])?;
     let traffic = Traffic::default();
     std::thread::scope(|scope| {
@@ -206,8 +206,8 @@ fn start_examples(directory: &Path, of_proxy: &Server, of_sdks: &Server) -> Resu
     Ok((services, front))
 }
 
-/// Copies a Traefik configuration file and replaces its addresses. Traefik can't combine a configuration file with
-/// flags or environment variables.
+/// Copies a Traefik configuration file and replaces its addresses. The copy is needed because Traefik can't combine a
+/// configuration file with flags or environment variables.
 fn copy_config(name: &str, directory: &Path, replacements: &[(&str, String)]) -> Result<PathBuf> {
     let mut text = std::fs::read_to_string(example("traefik").join(name))?;
     for (old, new) in replacements {
@@ -309,7 +309,7 @@ fn check_search(server: &Server, ids: &[String]) -> Result<()> {
         &Http::new(&server.http, LIMIT),
         &format!("/tempo/api/search?{query}"),
     )?;
-    // Tempo's API drops the leading zeros of an id.
+    // Tempo's API drops the leading zeros of an id, so the ids are padded.
     let found = list(&found["traces"])
         .iter()
         .filter_map(|trace| trace["traceID"].as_str());

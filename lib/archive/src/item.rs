@@ -53,8 +53,8 @@ impl ItemRef {
     }
 }
 
-/// The index of an item's frames. Sorted rows are looked up by key. Values that are read as one stream are looked up by
-/// offset.
+/// The index of an item's frames. If the item's rows are sorted, a frame is looked up by key. If the rows' values are
+/// read as one stream, a frame is looked up by its offset in that stream.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Directory {
     keys: Vec<u8>,
@@ -87,7 +87,7 @@ impl Directory {
         before.map_or((0, 0), |before| self.ends[before])
     }
 
-    /// The key of the first row of a frame. It is empty for a frame that doesn't exist.
+    /// Returns the key of the first row of a frame, or an empty key if the frame doesn't exist.
     pub fn first_key(&self, frame: usize) -> &[u8] {
         &self.keys[self.end_before(frame).0..self.end_before(frame + 1).0]
     }

@@ -1,8 +1,8 @@
 //! The archive as a state machine sees it (`docs/internals/adr/0037-the-archive.md`).
 //!
-//! An *item* is an immutable list of rows in the store of backups, such as a shard's samples of one day. Its rows are read
-//! by *frames*, and its *directory* says where each frame begins. A state machine keeps only an [`ItemRef`].
-//! It reads items through an [`Archive`], and is [`Archivable`] so that a backup can write them.
+//! An *item* is an immutable list of rows in the store of backups, such as a shard's samples of one day. Its rows are
+//! read in pieces called *frames*, and its *directory* says where each frame begins. A state machine keeps only an
+//! [`ItemRef`]. It reads items through an [`Archive`], and implements [`Archivable`] so that a backup can write items.
 
 mod item;
 mod reading;

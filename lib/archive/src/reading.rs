@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::item::{Directory, ItemRef};
 use crate::rows::Frame;
 
-/// Why an item can't be read. None of these errors indicates damage to the replica that reads it.
+/// Why an item can't be read. None of these errors indicates damage to the replica that reads the item.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ArchiveError {
     /// The store doesn't respond, refuses the request, or isn't configured. The text tells the operator what to do.
@@ -19,8 +19,8 @@ pub enum ArchiveError {
     Lost(String),
 }
 
-/// Reads items through a cache. Every call may block until the store responds, so a state machine must never make one
-/// while it applies Raft entries.
+/// Reads items through a cache. Every call may block until the store responds, so a state machine must never call these
+/// methods while it applies Raft entries.
 pub trait Archive: Debug + Send + Sync {
     /// Returns the directories of these items, in the same order. Uncached directories are requested together.
     fn directories(&self, items: &[ItemRef]) -> Result<Vec<Arc<Directory>>, ArchiveError>;

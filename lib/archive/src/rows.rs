@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-/// The size of the rows into which a snapshot chunk is split, so that frames stay small.
+/// The maximum size of the pieces into which a snapshot chunk is split, one for each row, so that frames stay small.
 const PIECE_BYTES: usize = 32 << 10;
 /// The key of the row that holds the last piece of a snapshot chunk.
 pub const LAST_PIECE: &[u8] = &[0];
@@ -19,7 +19,8 @@ pub fn push_row(out: &mut Vec<u8>, (key, value): Row<'_>) {
     }
 }
 
-/// Splits off the first row of `bytes`, and returns it with the remaining bytes.
+/// Splits off the first row of `bytes`, and returns it with the remaining bytes. Returns `None` if `bytes` doesn't
+/// begin with a complete row.
 pub fn take_row(bytes: &[u8]) -> Option<(Row<'_>, &[u8])> {
     fn field(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
         let (length, rest) = bytes.split_first_chunk()?;

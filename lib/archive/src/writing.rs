@@ -58,7 +58,7 @@ pub struct Draft {
     pub digest: Option<Digest>,
 }
 
-/// A draft with its item, which is in the store.
+/// A draft together with its item, which has been uploaded to the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prepared {
     /// The description of the item.
@@ -78,7 +78,7 @@ pub struct ArchiveUsage {
     pub items: u64,
     /// How long ago the oldest local data became due for archiving, in milliseconds.
     pub overdue_ms: u64,
-    /// The number of deletions whose deleted data may still be present in items.
+    /// The number of deletions whose data may still be present in archived items.
     pub pending_deletions: u64,
 }
 
@@ -88,15 +88,15 @@ pub struct ArchiveUsage {
 /// `None`, no local data is due. In either case, items that hold deleted or expired data are due for a rewrite. Times
 /// are Unix milliseconds.
 pub trait Archivable: Send + Sync {
-    /// Returns the entry with which a backup begins, stamped with the leader's time `now_ms`. Returns `None` if the
-    /// group doesn't need the archive.
+    /// Returns the log entry with which a backup begins to archive, stamped with the leader's time `now_ms`. Returns
+    /// `None` if the group doesn't need the archive.
     fn opening_entry(&self, now_ms: i64, before_ms: Option<i64>) -> Option<Bytes>;
 
     /// Returns the index of the last flushed entry. Only the flushed state is prepared and digested.
     fn durable_index(&self) -> u64;
 
-    /// Writes the rows of the first item that is due after the [cursor](Draft::cursor) `after`. The call blocks.
-    /// Returns `None` if no item is due, or if the writer has stopped.
+    /// Writes the rows of the next item that is due for archiving, beginning after the [cursor](Draft::cursor) `after`.
+    /// The call blocks. Returns `None` if no item is due, or if the writer has stopped.
     fn prepare(
         &self,
         before_ms: Option<i64>,
@@ -123,7 +123,7 @@ pub trait Archivable: Send + Sync {
     /// Returns how much data is local and how much is archived, without reading any of it.
     fn usage(&self, before_ms: Option<i64>) -> ArchiveUsage;
 
-    /// Returns the time up to which data is archived, or `None` if the replica lists no item. Reads of later times
+    /// Returns the time up to which data is archived, or `None` if the replica lists no item. Reads of later timestamps
     /// never wait for the store.
     fn archived_until_ms(&self) -> Option<i64>;
 }

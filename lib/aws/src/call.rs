@@ -16,7 +16,7 @@ const ESCAPED_IN_PATH: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'.')
     .remove(b'~');
 
-/// An action of a service.
+/// A call of one action of an AWS service.
 pub struct Call<'a> {
     /// The service, such as `ec2`.
     pub service: &'static str,

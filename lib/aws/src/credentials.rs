@@ -47,7 +47,8 @@ impl Credentials {
             .filter_map(|line| line.split_once('='))
             .map(|(key, value)| (key.trim().to_ascii_lowercase(), value))
             .collect();
-        // No credential contains a blank or a quote. So a value ends at its first blank, and a comment may follow it.
+        // No credential contains whitespace or a quote. So a value ends at the first whitespace, and a comment may
+        // follow it.
         let value = |name: &str| {
             Some(
                 entries

@@ -1,7 +1,7 @@
 //! Calls to AWS's query APIs. A call is a form that is signed with Signature Version 4, and the response is XML.
 //!
-//! The SNS integration and the discovery of EC2 instances share this crate. It only builds the requests, and each of
-//! the two sends them itself.
+//! The SNS integration and the discovery of EC2 instances share this crate. The crate only builds the requests, and its
+//! callers send them.
 
 mod answer;
 mod call;

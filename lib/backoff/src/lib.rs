@@ -1,4 +1,4 @@
-//! The pauses between retries. Every retry loop of Quorate takes them from here.
+//! The pauses between retries. Every retry loop of Quorate uses this crate.
 
 use std::time::Duration;
 

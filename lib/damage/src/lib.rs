@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 
 /// An error that may mean that a replica is damaged.
 pub trait MayBeDamage: Sized {
-    /// Returns a copy of the error if it means damage. Other errors need not be copyable.
+    /// Returns a copy of the error if it indicates damage, and otherwise `None`. So other errors needn't be copyable.
     fn copy_if_damage(&self) -> Option<Self>;
 }
 
@@ -30,7 +30,7 @@ impl<E> Default for DamageNote<E> {
 }
 
 impl<E: MayBeDamage> DamageNote<E> {
-    /// Remembers `error` if it is the first one that means damage.
+    /// Counts `error` if it indicates damage, and remembers it unless earlier damage is remembered.
     pub fn note(&self, error: &E) {
         if let Some(damage) = error.copy_if_damage() {
             let mut findings = self.0.lock();

@@ -298,7 +298,7 @@ pub const CRASH_POINTS: &[&str] = &[
     "span_metrics_before_mark",
 ];
 
-/// Whether `name` is in `names`, at compile time.
+/// Returns whether `name` is in `names`. This function can be evaluated at compile time.
 pub const fn lists(names: &[&str], name: &str) -> bool {
     let mut at = 0;
     while at < names.len() {

@@ -8,8 +8,8 @@ use std::sync::{Arc, Weak};
 use crate::error::ExecError;
 use crate::value::{List, Value};
 
-/// The maximum combined nesting depth of blocks, parentheses, template calls and the values that they create. This many
-/// levels use less than half of a 2 MiB stack, even in an unoptimised build.
+/// The maximum combined nesting depth of blocks, parentheses, template calls and the values that they create. At this
+/// depth, a run uses less than half of a 2 MiB stack, even in an unoptimised build.
 pub(crate) const MAX_DEPTH: usize = 250;
 
 /// Work is counted in bytes that are read or written. This many bytes count as one step, because they take about as
@@ -22,12 +22,13 @@ const ALLOCATION: usize = 32;
 
 /// The overhead of a value in bytes: its reference counts, the allocator's header and its entry in [`Budget::held`].
 const VALUE_BYTES: usize = 128;
-/// The size of the first node of a map.
+/// The size in bytes of the first B-tree node of a map.
 const MAP_BYTES: usize = 544;
-/// The size of a map entry without the text of its name, assuming that nodes are half full.
+/// The size in bytes of a map entry without the text of its name, assuming that the B-tree's nodes are half full.
 const ENTRY_BYTES: usize = 96;
-/// The margin between sweeps, which remove dropped values from the count. The next sweep happens when the counted bytes
-/// reach twice their amount after the last sweep, plus this margin.
+/// The margin between sweeps. A *sweep* subtracts the values that have been dropped from the counted bytes. The next
+/// sweep happens when the counted bytes exceed twice their amount after the last sweep plus this margin, or earlier if
+/// the memory limit is reached.
 const SWEEP_BYTES: usize = 256 << 10;
 
 /// The limits of one run.
@@ -36,9 +37,9 @@ pub struct Bounds {
     /// The maximum number of steps. Executing one node of a template is one step. A function is charged one step for
     /// about every 64 bytes or 8 items.
     pub steps: u32,
-    /// How many bytes may be written.
+    /// The maximum size of the output.
     pub output_bytes: usize,
-    /// How many bytes the live values that the run has created may take. The input data doesn't count.
+    /// The maximum total size of the live values that the run has created. The input data doesn't count.
     pub value_bytes: usize,
 }
 
@@ -243,7 +244,8 @@ impl Budget {
         self.held.get(&address(value)).map_or(1, |held| held.nesting)
     }
 
-    /// Adds items to a list without copying it, if nothing else refers to it. Returns whether it did.
+    /// Appends items to a list without copying the list, if nothing else refers to it. Returns whether the items were
+    /// appended.
     pub(crate) fn extend_in_place(
         &mut self,
         list: &mut Arc<List>,
@@ -284,7 +286,7 @@ fn watch<T: Any>(value: &Arc<T>) -> Watched {
 pub(crate) struct Writer<'b> {
     pub(crate) budget: &'b mut Budget,
     text: String,
-    /// Why formatting stopped, which `fmt::Error` can't express.
+    /// The error that stopped formatting. It is kept here because `fmt::Error` can't carry it.
     error: Option<ExecError>,
 }
 

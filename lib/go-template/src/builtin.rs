@@ -127,7 +127,7 @@ fn equals(a: &Value, b: &Value) -> Result<bool, ExecError> {
     }
 }
 
-/// Compares two values. The ordering is `None` if one is NaN.
+/// Compares two values. The ordering is `None` if either value is NaN.
 fn compare(a: &Value, b: &Value) -> Result<Option<Ordering>, ExecError> {
     if let (Some(a), Some(b)) = (a.as_integer(), b.as_integer()) {
         return Ok(Some(a.cmp(&b)));

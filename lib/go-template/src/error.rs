@@ -12,7 +12,7 @@ use crate::value::Value;
 /// may have any length.
 const MAX_ERROR_CHARS: usize = 500;
 
-/// Why a template can't be parsed or executed, with its name and line.
+/// Why a template can't be parsed or executed, with the template's name and the line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("template: {name}:{line}: {what}")]
 pub struct TemplateError {
@@ -72,7 +72,7 @@ pub enum ExecError {
         /// The error that it returned.
         source: Box<ExecError>,
     },
-    /// An error of one of the caller's own functions.
+    /// A function that the user of this crate provides through `Functions` has failed.
     #[error("{0}")]
     Function(Box<dyn Error + Send + Sync>),
     /// `template` names an unknown template.
@@ -109,10 +109,10 @@ pub enum ExecError {
         /// The number of arguments that it was given.
         got: usize,
     },
-    /// A function takes exactly one argument.
+    /// A function that takes exactly one argument is given another number.
     #[error("wrong number of args: want 1")]
     NotOneArgument,
-    /// A function takes at least one argument.
+    /// A function that needs at least one argument is given none.
     #[error("wrong number of args: want at least 1 got 0")]
     NoArguments,
     /// The arguments have the wrong types.
@@ -164,7 +164,7 @@ pub enum ExecError {
     /// A key of `dict` is not a text.
     #[error("dict keys must be strings")]
     DictKey,
-    /// JSON has no NaN and no infinities.
+    /// A NaN or an infinity is to be written as JSON, which can't represent them.
     #[error("json: unsupported value: {}", format_number(*.0))]
     UnsupportedInJson(f64),
     /// A regular expression is invalid.
@@ -182,7 +182,7 @@ pub enum ExecError {
 }
 
 impl ExecError {
-    /// Wraps the error of one of the caller's own functions.
+    /// Wraps the error of a function that the user of this crate provides through `Functions`.
     pub fn function(error: impl Error + Send + Sync + 'static) -> ExecError {
         ExecError::Function(Box::new(error))
     }

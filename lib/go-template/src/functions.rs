@@ -1,4 +1,4 @@
-//! The functions that a caller adds to the language.
+//! The functions that the user of this crate adds to the template language.
 
 use crate::budget::Budget;
 use crate::error::ExecError;
@@ -15,9 +15,10 @@ pub trait Functions {
     /// Calls a function.
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value, ExecError>;
 
-    /// Calls a function during a run, and charges its work. The run itself charges the memory of the result afterwards.
-    /// The default implementation suits functions that read their text arguments once and write at most three bytes for
-    /// each byte. Other functions have to charge their own cost.
+    /// Calls a function during a run, and charges its work to `budget`. The run itself charges the memory of the result
+    /// afterwards. The default implementation suits functions that read their text arguments once, and write at most
+    /// three bytes for each byte that they read. For other functions, an implementation has to override this method and
+    /// charge their cost.
     fn call_within(&self, name: &str, arguments: &[Value], budget: &mut Budget) -> Result<Value, ExecError> {
         count_texts(arguments, budget)?;
         self.call(name, arguments)

@@ -1,5 +1,6 @@
 //! The functions of Prometheus and Alertmanager that need the budget, because their cost isn't proportional to the size
-//! of their arguments. A template may call such a function if its [`Functions`](crate::Functions) know the name.
+//! of their arguments. A template may call such a function only if [`Functions`](crate::Functions) says that it knows
+//! the name.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use crate::{json, times};
 /// The steps that are charged for looking up a time zone, which may read a file.
 const ZONE_STEPS: usize = 10;
 
-/// Calls these functions for one run.
+/// Calls the library functions during one run of a template.
 #[derive(Default)]
 pub(crate) struct Library {
     searches: Searches,

@@ -9,7 +9,7 @@ use crate::library::join;
 use crate::times;
 use crate::value::{List, ListKind, Map, MapKind, PAIR, Value, field};
 
-/// The number of results of `Firing` and `Resolved` that a run caches.
+/// The maximum number of results of `Firing` and `Resolved` that a run caches.
 const REMEMBERED: usize = 8;
 
 /// Calls methods for one run.

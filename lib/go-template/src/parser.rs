@@ -1,4 +1,4 @@
-//! The parser. Unknown functions and variables are errors here, before anything runs.
+//! The parser. It reports unknown functions and variables as errors, before anything runs.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ enum End {
 }
 
 impl<'a> Parser<'a> {
-    /// Parses `text`. `variables` are predeclared in it. The templates that it defines are added to `defined`.
+    /// Parses `text`, in which `variables` are predeclared. The templates that the text defines are added to `defined`.
     pub(crate) fn parse(
         name: &'a str,
         text: &str,
@@ -113,8 +113,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Parses an action. This function is on the stack once for each level of nesting, so it delegates the work to keep
-    /// its frame small.
+    /// Parses an action, and appends its node, if it has one, to `nodes`. Returns `Some` if the action ends the block.
+    /// This function is on the stack once for each level of nesting, so it delegates the work to keep its frame small.
     fn action(&mut self, nodes: &mut Vec<Node>) -> Result<Option<End>, TemplateError> {
         let node = match self.next_word() {
             "end" | "else" => return self.end().map(Some),
@@ -195,7 +195,7 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// Parses the `else` block, if any, after a first block that ended with `end`.
+    /// Parses the `else` block, if there is one. The argument `end` says how the preceding block ended.
     fn otherwise(&mut self, end: End) -> Result<Block, TemplateError> {
         match end {
             End::Closed => Ok(Arc::from([])),

@@ -16,8 +16,8 @@ pub fn to_lower(text: &str) -> String {
         .collect()
 }
 
-/// Implements `cases.Title` of `golang.org/x/text`, which capitalizes the first letter of each word. With `lowers`, the
-/// other letters become lower case. Alertmanager's `title` does that, and Prometheus's doesn't.
+/// Implements `cases.Title` of `golang.org/x/text`, which capitalizes the first letter of each word. If `lowers` is
+/// set, the other letters become lower case. Alertmanager's `title` lowers them, and Prometheus's doesn't.
 ///
 /// Digits, `_` and a single `.`, `:` or apostrophe don't end a word, so `db.example.org` is one word.
 pub fn title(text: &str, lowers: bool) -> String {

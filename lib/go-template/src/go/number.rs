@@ -1,8 +1,8 @@
-//! Floats as Go's `%g`, `%e` and `%f`.
+//! Formats floats like Go's `%g` and `%e`, and parses Go's integer literals.
 
 use quorate_series::number::non_finite;
 
-/// A float as Go's `%.Ng`: `digits` significant digits, without zeros at the end.
+/// Formats a float like Go's `%.Ng`, with `digits` significant digits and without trailing zeros.
 pub fn format_significant(value: f64, digits: usize) -> String {
     if let Some(text) = non_finite(value) {
         return text.to_owned();
@@ -22,7 +22,7 @@ pub fn format_significant(value: f64, digits: usize) -> String {
     .to_owned()
 }
 
-/// A float as Go's `%.Ne`.
+/// Formats a float like Go's `%.Ne`, where N is `decimals`.
 pub fn format_exponent(value: f64, decimals: usize) -> String {
     if let Some(text) = non_finite(value) {
         return text.to_owned();

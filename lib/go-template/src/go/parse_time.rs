@@ -25,7 +25,7 @@ enum Mismatch {
     NoSuchTime,
 }
 
-/// The fields that have been parsed so far.
+/// The state of the parser: the remaining text, and the fields that have been parsed so far.
 #[derive(Default)]
 struct Reader<'t> {
     rest: &'t str,
@@ -79,7 +79,7 @@ pub fn parse_time(layout: &str, text: &str) -> Result<ZonedDateTime, ParseTimeEr
 impl<'t> Reader<'t> {
     fn piece(&mut self, written: &str, piece: Piece) -> Option<()> {
         use Piece::*;
-        // Pieces such as `01` take two digits, and those such as `1` one or two.
+        // A piece of the layout such as `01` needs two digits. A piece such as `1` accepts one or two.
         let min = if written.starts_with('0') {
             written.len()
         } else {
@@ -143,7 +143,8 @@ impl<'t> Reader<'t> {
         self.take(digits).filter(|_| digits >= min)?.parse().ok()
     }
 
-    /// Consumes the name that comes next, ignoring case, and returns its index in `names`.
+    /// Consumes the name that comes next, ignoring case, and returns its index in `names`. If `is_short` is set, only
+    /// the first three letters of each name are expected.
     fn name(&mut self, names: &[&str], is_short: bool) -> Option<i8> {
         let names = names.iter().map(|name| if is_short { &name[..3] } else { name });
         let comes = |name: &str| {

@@ -133,7 +133,7 @@ fn fraction_length(layout: &str) -> Option<usize> {
     (!after.starts_with(|c: char| c.is_ascii_digit())).then_some(layout.len() - after.len())
 }
 
-/// `time.Time.Format`.
+/// Implements Go's `time.Time.Format`.
 pub fn format_time(time: &ZonedDateTime, layout: &str) -> String {
     let mut out = String::new();
     for (text, piece) in pieces(layout) {
@@ -220,7 +220,7 @@ fn show(time: &ZonedDateTime, text: &str, piece: Piece) -> String {
     }
 }
 
-/// The offset from UTC in a layout such as `-0700` or `Z07:00`.
+/// Formats the offset from UTC according to a layout such as `-0700` or `Z07:00`.
 fn offset(time: &ZonedDateTime, layout: &str) -> String {
     let seconds = time.offset().seconds();
     if seconds == 0 && layout.starts_with('Z') {

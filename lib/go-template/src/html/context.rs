@@ -93,8 +93,8 @@ impl Context {
         }
     }
 
-    /// Advances over the start of `rest`, and returns the number of bytes consumed. It returns 0 only if the state has
-    /// changed.
+    /// Advances over the start of `rest`, and returns the number of bytes consumed. If it consumes nothing, it changes
+    /// the state, so a loop over it always makes progress.
     fn next(&mut self, rest: &[u8]) -> usize {
         let first = rest[0];
         let (state, length) = match self.state {
@@ -190,8 +190,8 @@ fn replacement(before: HtmlState, after: HtmlState, taken: &[u8], rest: &[u8]) -
 }
 
 impl Content {
-    /// Returns the state after a piece of an attribute's value. A browser replaces entities in an attribute before it
-    /// parses the embedded language.
+    /// Returns the state after a piece of an attribute's value. Entities for quotes are decoded first, because a
+    /// browser decodes the entities in an attribute before it parses the embedded language.
     fn after_attribute(mut self, value: &[u8]) -> Content {
         const QUOTES: [(&str, &str); 6] = [
             ("&quot;", "\""),

@@ -41,7 +41,8 @@ pub(super) fn quoted(text: &str, is_html: bool) -> String {
     replaced(text, |c| is_special(c).then(|| entity(c)))
 }
 
-/// Escapes for unquoted attributes. An empty value is refused, because the next attribute would become the value.
+/// Escapes for unquoted attributes. An empty value is refused, because a browser would take the next attribute as the
+/// value.
 pub(super) fn unquoted(text: &str, is_html: bool) -> String {
     if text.is_empty() {
         return REFUSED.to_owned();

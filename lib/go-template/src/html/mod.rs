@@ -17,8 +17,8 @@ use context::{Content, Context, HtmlState, UrlPart};
 use escape::REFUSED;
 pub use escape::html_function;
 
-/// The maximum number of bytes into which escaping turns one byte. Examples are `\u0022` in a script, and `&#34;` after
-/// a backslash that JSON has added.
+/// The maximum number of bytes into which escaping turns one byte. For example, a quote becomes `\u0022` in a script,
+/// or a backslash and `&#34;` when JSON is written to an attribute.
 const GROWTH: usize = 6;
 
 /// The state of the HTML that is being written.
@@ -31,8 +31,9 @@ impl Html {
         self.0.follow(text)
     }
 
-    /// Returns the escaped output for a value. `escaper` is the `html` or `urlquery` that ends the action's pipeline,
-    /// if any. It is applied here, and replaces the automatic escaping where both would do the same.
+    /// Returns the escaped output for a value. `escaper` is the function `html` or `urlquery` that ends the action's
+    /// pipeline, if any. That function is applied here, and replaces the automatic escaping wherever the two would do
+    /// the same.
     pub(crate) fn value(
         &mut self,
         value: &Value,
