@@ -13,14 +13,14 @@ use crate::budget::Budget;
 use crate::error::ExecError;
 use crate::value::Value;
 
-/// The number of compiled expressions that a run caches. It is large because templates that escape Markdown use a
-/// separate short expression for each special character.
+/// The maximum number of compiled expressions that a run caches. It is large because templates that escape Markdown use
+/// a separate short expression for each special character.
 const KEPT: usize = 128;
-/// How many of the cached expressions may have more than [`SHORT_POSITIONS`] positions. Each such expression may grow
-/// an internal cache of about a mebibyte.
+/// The maximum number of cached expressions that have more than [`SHORT_POSITIONS`] positions. The regex engine may
+/// build an internal cache of about a mebibyte for each such expression.
 const KEPT_LONG: usize = 16;
 const SHORT_POSITIONS: usize = 6;
-/// The steps that compiling the smallest expression costs. Each further position adds `COMPILE_STEPS_A_POSITION`.
+/// The cost of compiling the smallest expression, in steps. Each position adds `COMPILE_STEPS_A_POSITION`.
 const COMPILE_STEPS: usize = 100;
 const COMPILE_STEPS_A_POSITION: usize = 2;
 /// The memory of one position in all automata of an expression. Each group adds `GROUP_BYTES` per position.
@@ -29,20 +29,20 @@ const GROUP_BYTES: usize = 96;
 /// The number of positions that a Unicode class such as `\pL` counts as. Its compiled form is about as large as this
 /// many literal characters.
 const UNICODE_CLASS_POSITIONS: usize = 200;
-/// The number of positions for which a search is charged one additional pass over the text. A search usually reads each
-/// byte once, but at worst once for each position, so this is a compromise.
+/// A search is charged one additional pass over the text for every this many positions. This is a compromise: a search
+/// usually reads each byte once, but at worst once for each position.
 const POSITIONS_A_BYTE: usize = 8;
-/// The assumed distance between two restarts of a search, in bytes. It applies to expressions for which each match can
-/// make the search read the rest of the text again.
+/// With some expressions, each match can make the search read the rest of the text again. A replacement with such an
+/// expression is charged one additional pass for every this many bytes of text.
 const BYTES_A_RESTART: usize = 32;
-/// The largest possible result of a replacement that is charged without measuring it. If the result could be larger,
-/// its actual size is measured first.
+/// If the replacements can't add more than this many bytes to a text, they are charged for the worst case, in which the
+/// expression matches everywhere. Otherwise the matches are counted first.
 const UNMEASURED_BYTES: usize = 4 << 10;
 
 /// What the text of an expression reveals about its cost.
 #[derive(Clone, Copy, Debug, Default)]
 struct Size {
-    /// The number of letters and classes after counted repetitions are expanded.
+    /// The number of literal characters and character classes after counted repetitions are expanded.
     positions: usize,
     groups: usize,
     nesting: usize,
@@ -122,7 +122,8 @@ impl Searches {
             Some(compiled) => compiled,
             None => {
                 let size = Size::of(pattern);
-                // The regex compiler recurses for each group, with stack frames that are larger than ours.
+                // The regex compiler recurses for each nested group, with stack frames that are larger than this
+                // crate's. So each level counts twice.
                 budget.room_below(2 * size.nesting)?;
                 budget.steps(COMPILE_STEPS + pattern.len())?;
                 budget.steps(size.positions.saturating_mul(COMPILE_STEPS_A_POSITION))?;

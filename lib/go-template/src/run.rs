@@ -30,7 +30,8 @@ pub(crate) enum Format {
 }
 
 pub(crate) struct Run<'a> {
-    /// The template's own definitions, and then the shared ones.
+    /// The templates that can be called, in the order of lookup: the template's own definitions, and then the shared
+    /// ones.
     templates: [&'a Definitions; 2],
     functions: &'a dyn Functions,
     budget: Budget,
@@ -174,8 +175,8 @@ impl<'a> Run<'a> {
         self.write(&text)
     }
 
-    /// Runs `$list = append $list …` without copying the list if possible. A copy in each iteration would make a loop
-    /// over alerts quadratic, which it isn't in Go.
+    /// Runs `$list = append $list …` without copying the list if possible. With a copy in each iteration, a loop over
+    /// alerts would take quadratic time, unlike in Go.
     fn append(
         &mut self,
         line: u32,

@@ -38,7 +38,7 @@ pub struct Template {
 }
 
 impl Template {
-    /// Reads a template that may use `variables`.
+    /// Parses a template that may use `variables`.
     pub fn parse(
         name: &str,
         text: &str,
@@ -94,7 +94,7 @@ impl Template {
     }
 
     /// Renders the template as a URL. Values are percent-encoded where they would end a part of the URL. A value at the
-    /// start of the URL is written as it is, and so is the result of `safeUrl`.
+    /// start of the URL keeps its delimiters, and so does the result of `safeUrl`.
     pub fn url(
         &self,
         templates: &Templates,

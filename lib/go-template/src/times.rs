@@ -11,7 +11,7 @@ use crate::value::Value;
 
 const SECOND_NS: i64 = 1_000_000_000;
 
-/// Calls a method; `None` if the value has none of this name.
+/// Calls a method. Returns `None` if the value has no method of this name.
 pub(crate) fn call(
     value: &Value,
     name: &str,
@@ -107,7 +107,7 @@ fn time_method(
     })
 }
 
-/// `time.Time.Format`.
+/// Implements Go's `time.Time.Format`.
 pub(crate) fn format(time: &ZonedDateTime, layout: &str, budget: &mut Budget) -> Result<Value, ExecError> {
     // Formatting looks up each byte of the layout in the table of layout elements, and writes at most three bytes for
     // it.
@@ -197,7 +197,7 @@ fn add_date(time: &ZonedDateTime, years: i64, months: i64, days: i64) -> Option<
     civil.to_zoned_datetime(time.time_zone().clone()).ok()
 }
 
-/// `time.LoadLocation`.
+/// Implements Go's `time.LoadLocation`.
 pub(crate) fn zone(name: &str) -> Result<TimeZone, ExecError> {
     match name {
         "" | "UTC" => Ok(TimeZone::UTC),

@@ -28,7 +28,7 @@ pub enum Value {
     Text(Arc<str>),
     /// A text that is written into HTML as it is.
     Html(Arc<str>),
-    /// A text that is trusted as a URL in HTML, whatever its scheme.
+    /// A text that is trusted as a URL, whatever its scheme.
     Url(Arc<str>),
     /// A moment, with the zone it is shown in.
     Time(Arc<ZonedDateTime>),
@@ -139,7 +139,7 @@ impl Value {
         }))
     }
 
-    /// A structure: its fields in order, each with its value.
+    /// Returns a structure with these fields. `values` has their values in the same order.
     pub fn structure(fields: &'static [&'static str], values: impl IntoIterator<Item = Value>) -> Value {
         let entries = fields.iter().map(|field| (*field).to_owned()).zip(values);
         Value::Map(Arc::new(Map {

@@ -112,7 +112,7 @@ pub struct OAuth2 {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_secret_file: Option<PathBuf>,
     /// The grant type: `client_credentials`, which is the default, or `urn:ietf:params:oauth:grant-type:jwt-bearer`.
-    /// The second one uses the following keys.
+    /// The keys from `client_certificate_key` to `claims` are for the latter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grant_type: Option<String>,
     /// An RSA private key, in PEM.
@@ -203,7 +203,7 @@ pub struct HeaderValues {
     pub files: Vec<PathBuf>,
 }
 
-/// The proxy settings, which occur in two sections of the configuration.
+/// The proxy settings, which occur both in `http_config` and in its section `oauth2`.
 #[derive(Debug, Clone, Copy)]
 #[expect(missing_docs, reason = "they are explained at `HttpConfig`")]
 pub struct ProxyKeys<'a> {

@@ -60,7 +60,7 @@ impl HttpConfig {
     }
 
     /// Takes the HTTP keys from a mapping that also has other keys, such as a scrape job. `taken` is called for each
-    /// well-formed key.
+    /// key whose value is well-formed.
     pub fn take(fields: &mut Fields<'_>, mut taken: impl FnMut(&'static str, &Node)) -> HttpConfig {
         let mut all = Map::new();
         for key in KEYS {
@@ -115,8 +115,9 @@ fn as_json(key: &str, node: &Node) -> Json {
             _ => text.into(),
         },
         Value::Scalar(_) => text.into(),
-        // Replace an unexpected list with a text, so that serde refuses it. Serde would accept a list for a section,
-        // matching fields by position, and the section's files and secrets could then not be found by their keys.
+        // Replace an unexpected list with a text, so that serde refuses it. Otherwise serde would accept a list in
+        // place of a section, and match the fields by position. The section's files and secrets could then not be found
+        // by their keys.
         Value::Sequence(items) => {
             let is_list = matches!(key, "values" | "secrets" | "files" | "scopes");
             if is_list {

@@ -1,8 +1,9 @@
 //! Paces the disk writes of threads in the low lane.
 //!
 //! A sync of the journal waits for everything that was sent to the disk before it. So threads of the low lane sync
-//! their files in small pieces, and the whole process syncs only one piece at a time. After each piece, they pause for
-//! as long as its sync took. As a result, they slow down when the disk does, and use at most half of the disk's time.
+//! their files in small pieces, and the whole process syncs only one piece at a time. After each piece, the threads
+//! pause for as long as the piece's sync took. As a result, they slow down when the disk does, and use at most half of
+//! the disk's time.
 //!
 //! `sync_file_range` would not work here, because it leaves the piece in the device's cache, which the journal's next
 //! sync then has to flush.
@@ -33,8 +34,8 @@ pub struct Pacer {
 }
 
 impl Pacer {
-    /// Notes that the file has grown by `bytes`. On a thread of the low lane, once `PIECE_BYTES` are unsynced, it waits
-    /// until the next piece may be synced and then calls `sync`.
+    /// Notes that the file has grown by `bytes`. If this thread is in the low lane and at least `PIECE_BYTES` are
+    /// unsynced, waits until the next piece may be synced and then calls `sync`.
     pub fn wrote(&mut self, bytes: usize, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         if thread_lane() == Lane::High {
             return Ok(());

@@ -8,8 +8,8 @@ use rustix::thread::gettid;
 use crate::Lane;
 
 /// The niceness that a thread of the low lane has in addition to that of the process. It gives the thread a tenth of a
-/// contended core. `SCHED_IDLE` isn't used because it could starve the thread, and thereby any thread that waits for
-/// one of its locks.
+/// contended core. `SCHED_IDLE` isn't used because it could starve the thread, and with it every thread that waits for
+/// a lock that the starved thread holds.
 const NICENESS: i32 = 10;
 
 thread_local! {

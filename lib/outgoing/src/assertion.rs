@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use crate::{Error, OAuth2};
 
-/// How long an assertion is valid, in seconds. It is used at once, so this only has to cover clock skew.
+/// How long an assertion is valid, in seconds. An assertion is used at once, so its lifetime only has to cover clock
+/// skew.
 const LIFETIME_S: u64 = 300;
 
 /// What all assertions of a client have in common.

@@ -6,7 +6,8 @@ use yasna::{ASN1Result, BERReader, BERReaderSeq, Tag};
 /// The smallest supported RSA key. The crypto library doesn't verify signatures of shorter keys.
 pub(crate) const MIN_RSA_BITS: usize = 2048;
 
-// Object identifiers in DER. They aren't decoded, because those derived from a UUID fit no integer type.
+// Object identifiers in DER. They are compared as bytes and not decoded, because an identifier that is derived from a
+// UUID fits no integer type.
 const KEY_USAGE: &[u8] = &[6, 3, 85, 29, 15];
 const BASIC_CONSTRAINTS: &[u8] = &[6, 3, 85, 29, 19];
 const EXTENDED_KEY_USAGE: &[u8] = &[6, 3, 85, 29, 37];
@@ -47,8 +48,8 @@ impl Certificate {
     }
 
     /// Returns the reason why the certificate may not sign other certificates, or `None` if it may. A certificate
-    /// without the relevant extensions may sign. Go refuses such a certificate as a root if it has version 3, but
-    /// existing configurations rely on these roots.
+    /// without the extensions `basicConstraints` and `keyUsage` may sign. Go refuses such a certificate as a root if it
+    /// has X.509 version 3, but existing configurations rely on such roots.
     pub(crate) fn ban_on_signing(&self) -> Option<SigningBan> {
         let is_marked = self.extension(BASIC_CONSTRAINTS, |reader| {
             reader.read_sequence(|reader| {

@@ -40,7 +40,7 @@ pub struct Request {
     pub max_response_bytes: usize,
 }
 
-/// What a server has answered, whatever its status.
+/// A server's response, with any status.
 #[derive(Debug, Clone)]
 pub struct Response {
     /// The status.
@@ -215,8 +215,8 @@ impl Client {
                 why: "to something that is no URL".into(),
             };
             let next = to.join(&location).map_err(nowhere)?;
-            // After one redirect to another host, or from TLS to plain text, credentials are never sent again, because
-            // an untrusted party may choose all later locations.
+            // After one redirect to another host, or from TLS to plain text, credentials aren't sent for any later
+            // redirect either, because an untrusted party may choose all later locations.
             is_trusted = is_trusted && first.trusts(&next);
             if !is_trusted {
                 request.headers.remove(AUTHORIZATION);
@@ -298,14 +298,15 @@ impl Client {
             .headers()
             .get(LOCATION)
             .filter(|_| leads && self.follows_redirects)?;
-        // Servers send locations with spaces and other characters that are invalid in a URL, so those are
+        // Servers send locations with spaces and other characters that are invalid in a URL, so such characters are
         // percent-encoded.
         const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
         Some(percent_encode(location.as_bytes(), ESCAPED).to_string())
     }
 }
 
-/// Adapts a request to a redirect. After 301, 302 and 303, a POST becomes a GET, as in every browser.
+/// Adapts a request to a redirect. After 301, 302 and 303, a request with any method other than GET or HEAD becomes a
+/// GET without a body, as a POST does in every browser.
 fn redirect(request: &mut Request, status: StatusCode) {
     let keeps_all = matches!(status.as_u16(), 307 | 308);
     if keeps_all || request.method == Method::GET || request.method == Method::HEAD {

@@ -131,8 +131,8 @@ impl Connector {
         })
     }
 
-    /// Opens a TCP connection. The future is boxed, like those of the next two methods, because the compiler can't
-    /// prove that they are `Send`.
+    /// Opens a TCP connection. The future is boxed, like the futures of the next two methods, because the compiler
+    /// can't otherwise prove that they are `Send`.
     fn dial(&self, to: Uri) -> BoxFuture<'static, io::Result<BoxStream>> {
         let dialed = self.tcp.clone().oneshot(to);
         async move {
@@ -225,10 +225,11 @@ impl hyper::rt::Read for Link {
         Pin::new(&mut link.io)
             .poll_read(context, into)
             .map(|read| match read {
-                // Treat this as a normal end, because many servers close without TLS's `close_notify`. The HTTP layer
-                // still notices a body that is shorter than announced.
+                // Treat an unexpected EOF as a normal end, because many servers close without TLS's `close_notify`. The
+                // HTTP layer still notices a body that is shorter than announced.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
-                // With TLS 1.3, a server's refusal of our certificate only shows up here, in a read.
+                // With TLS 1.3, a server's refusal of our certificate only shows up in a read, so errors of reads get
+                // an explanation too.
                 read => read.map_err(|error| explain_io(error, &link.host)),
             })
     }

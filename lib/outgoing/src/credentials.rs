@@ -37,7 +37,8 @@ impl Credentials {
         })
     }
 
-    /// Returns the headers, with the current contents of the files.
+    /// Returns the configured headers and the header `Authorization`. Values that come from files are read anew in each
+    /// call.
     pub(crate) fn read(&self) -> Result<HeaderMap, Error> {
         let mut headers = HeaderMap::new();
         for (name, source) in &self.headers {

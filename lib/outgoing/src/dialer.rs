@@ -18,8 +18,8 @@ use crate::error::explain;
 use crate::transport::{Transport, blocking};
 use crate::{Error, TlsConfig};
 
-/// A connector for tonic. Each connection uses the certificates that are current when it is opened, and goes through
-/// the proxy that the environment names.
+/// A connector for tonic. Each new connection uses the latest contents of the certificate files, and goes through the
+/// proxy that the environment variables name, if any.
 #[derive(Clone)]
 pub struct Dialer(Arc<Transport>);
 

@@ -7,9 +7,9 @@ use rustls::{AlertDescription, CertificateError, InvalidMessage, PeerIncompatibl
 
 use crate::trust::Unverifiable;
 
-/// The most headers that an HTTP/1 response may have.
+/// The maximum number of headers in an HTTP/1 response.
 pub(crate) const MAX_HEADERS: usize = 1_000;
-/// The most bytes that the headers of a response may have in total.
+/// The maximum total size of the headers of a response.
 pub(crate) const MAX_HEAD_BYTES: u32 = 400 << 10;
 
 /// Why a request got no response. The message names the server, but never the path or the credentials.
@@ -126,8 +126,8 @@ impl Explanation {
         Explanation { cause, advice }
     }
 
-    /// The text of `error` without advice. This is for the command line, where the configuration keys that the advice
-    /// names don't exist.
+    /// Returns the text of `error` without advice. This is for the command line, because the advice names configuration
+    /// keys that commands don't have.
     pub fn cause_of(error: &std::io::Error) -> String {
         wrapped::<Explanation>(error).map_or_else(|| error.to_string(), |known| known.cause.clone())
     }
@@ -205,7 +205,7 @@ pub(crate) fn as_tls<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option
     error.downcast_ref().or_else(|| wrapped(error))
 }
 
-/// Returns the error that an I/O error wraps, which `source` doesn't return.
+/// Returns the error of type `E` that an I/O error wraps. `Error::source` doesn't return that error.
 fn wrapped<'a, E: std::error::Error + 'static>(
     error: &'a (dyn std::error::Error + 'static),
 ) -> Option<&'a E> {
@@ -248,8 +248,8 @@ fn explain_certificate(error: &CertificateError, host: &str) -> Explanation {
     const REPLACE: Option<&str> = Some("replace it, or set tls_config.insecure_skip_verify");
     let flaw = |what: &str, advice| Explanation::new(format!("the certificate of {host} {what}"), advice);
     match error {
-        // A bad signature also means an untrusted authority. It occurs if an authority was replaced by another one with
-        // the same name.
+        // A bad signature also means an untrusted authority. Such a signature occurs if an authority was replaced by
+        // another one with the same name.
         CertificateError::UnknownIssuer | CertificateError::BadSignature => Explanation::new(
             format!("no trusted authority has signed the certificate of {host}"),
             Some("name the right one in tls_config.ca_file"),

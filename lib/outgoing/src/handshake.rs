@@ -36,9 +36,9 @@ pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
             as_tls(&error),
             Some(rustls::Error::AlertReceived(HandshakeFailure | InsufficientSecurity))
         );
-        // TLS 1.2 uses the same alert for a missing client certificate and for the lack of a common cipher or curve. In
-        // the second case, the alert is the server's first record, which is how the two are distinguished. The alert
-        // doesn't say whether the cipher or the curve is the problem.
+        // TLS 1.2 uses the same alert for a missing client certificate and for the lack of a common cipher or curve.
+        // The two cases are distinguished by the number of records: if nothing is in common, the alert is the server's
+        // first record. The alert doesn't say whether the cipher or the curve is the problem.
         let why = match records.cursor.begun {
             1 if is_refusal => format!("{host} has no cipher in common with us, or no curve for key exchange; {OFFERED}"),
             _ if is_refusal => format!(
@@ -65,7 +65,7 @@ pub struct Records<S> {
 /// The position of the next byte within the TLS records.
 #[derive(Debug, Default)]
 struct RecordCursor {
-    /// The number of records that have begun.
+    /// The number of records of which at least one byte has been read.
     begun: u64,
     /// How many bytes of an incomplete record header have been read. `length` holds the last two of those bytes.
     head_bytes: usize,

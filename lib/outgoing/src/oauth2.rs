@@ -21,7 +21,8 @@ use crate::target::Target;
 use crate::transport::{Deadline, Transport, blocking, read};
 use crate::{Error, OAuth2, Secret};
 
-/// How long before its expiry a token is renewed. A short-lived one is renewed after half of its lifetime.
+/// How long before its expiry a token is renewed. A token that lives for less than twice this time is renewed after
+/// half of its lifetime.
 const MARGIN: Duration = Duration::from_secs(10);
 /// The minimum age at which a token that the server has never accepted is replaced.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(30);
@@ -114,7 +115,8 @@ impl TokenSource {
         })
     }
 
-    /// The value for the header `Authorization`. Concurrent callers share one token request.
+    /// Returns the value for the header `Authorization`. A new token is fetched if the cached one is about to expire,
+    /// or if the client's secret has changed. Concurrent callers share one token request.
     pub(crate) async fn header(&self, deadline: Deadline) -> Result<HeaderValue, Error> {
         let secret = match self.secret.clone() {
             Some(source) => blocking(move || source.read()).await?,
@@ -142,7 +144,7 @@ impl TokenSource {
             return false;
         }
         // A server that refuses a fresh token would refuse the next one too. So a token is replaced only if it has
-        // worked before or is no longer fresh.
+        // worked before, or if it is older than `RENEWAL_PAUSE`.
         let is_old = token.was_taken || token.since.elapsed() > RENEWAL_PAUSE;
         if is_old {
             kept.token = None;

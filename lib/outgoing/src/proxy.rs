@@ -96,7 +96,7 @@ impl Proxies {
     }
 }
 
-/// Checks the URL of a proxy, which may be just `host:port`.
+/// Checks the URL of a proxy. The URL may be just `host:port`.
 fn check(proxy: &str) -> Result<(), Error> {
     let scheme = proxy.split_once("://").map_or("http", |(scheme, _)| scheme);
     let is_known = SCHEMES.contains(&scheme.to_ascii_lowercase().as_str());

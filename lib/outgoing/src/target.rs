@@ -79,8 +79,8 @@ impl Target {
         self.uri.scheme() == Some(&Scheme::HTTPS)
     }
 
-    /// Whether data that was meant for this server may also be sent to `other`. For that, `other` must have the same
-    /// host, and must not downgrade from TLS to plain text.
+    /// Whether data that was meant for this server may also be sent to `other`. That is so if `other` has the same
+    /// host, and doesn't downgrade from TLS to plain text.
     pub(crate) fn trusts(&self, other: &Target) -> bool {
         let is_same = match (self.uri.host(), other.uri.host()) {
             (Some(one), Some(other)) => one.eq_ignore_ascii_case(other),

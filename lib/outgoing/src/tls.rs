@@ -14,7 +14,7 @@ use crate::secret::Source;
 use crate::trust::{Servers, Trusted};
 use crate::{Error, Secret, TlsConfig};
 
-/// The settings of the section, with the files that it names.
+/// The settings of the section `tls_config`, with the sources of its certificates and key.
 pub(crate) struct TlsSources {
     authorities: Option<Source>,
     certificate: Option<Source>,
@@ -26,7 +26,7 @@ pub(crate) struct TlsSources {
     protocols: Vec<Vec<u8>>,
 }
 
-/// The contents of the files.
+/// The certificates and the key, as they were read from their sources.
 #[derive(PartialEq, Eq)]
 pub(crate) struct Material {
     authorities: Option<Vec<u8>>,

@@ -45,7 +45,7 @@ struct Current {
     material: Material,
     connector: Connector,
     connections: Connections,
-    /// Why the changed certificate files can't be used. It is kept so that the same error is logged only once.
+    /// Why the changed certificate files can't be used. The message is kept so that the same error is logged only once.
     complaint: Option<String>,
 }
 
@@ -127,7 +127,8 @@ impl Transport {
         }
     }
 
-    /// Returns the connector for the current certificates. Reads files.
+    /// Reloads the certificates if their files have changed, and returns the connector that uses them. The call blocks,
+    /// because it reads the files.
     pub(crate) fn connector(&self) -> Connector {
         self.renew();
         self.current.lock().connector.clone()
@@ -223,7 +224,8 @@ pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
         Ok(done) => done,
         Err(error) => match error.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),
-            // The runtime is shutting down: nobody waits for this any more.
+            // The task was cancelled because the runtime is shutting down. Nobody waits for the result any more, so
+            // this future never completes.
             Err(_) => std::future::pending().await,
         },
     }
@@ -256,8 +258,8 @@ fn connections(connector: &Connector) -> Connections {
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIMEOUT)
-        // Be compatible with small devices. They match header names such as `Authorization:` case-sensitively, and
-        // their responses have malformed headers.
+        // The following options are for compatibility with small devices. Such devices match header names like
+        // `Authorization:` case-sensitively, and their responses have malformed headers.
         .http1_title_case_headers(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)

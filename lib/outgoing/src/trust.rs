@@ -87,8 +87,8 @@ impl Trusted {
             let whose = "its authority's";
             return Some(Unverifiable::ShortKey { whose, bits });
         }
-        // Several trusted certificates can have the issuer's name. A ban on signing is the cause only if all of them
-        // have one.
+        // Several trusted certificates can have the issuer's name. A ban on signing is the cause only if none of them
+        // may sign.
         let bans: Option<Vec<_>> = listed
             .iter()
             .filter(has_signed)
@@ -109,8 +109,8 @@ fn verify_listed(
     // signer. So `UnknownIssuer` means that all other checks have passed.
     match verify_server_cert_signed_by_trust_anchor(parsed, &RootCertStore::empty(), &[], now, &[]) {
         Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => Ok(()),
-        // `openssl req -x509` creates a CA certificate, and people use that as a server's certificate. So accept it if
-        // it is meant for servers.
+        // `openssl req -x509` creates a CA certificate, and people use that as a server's certificate. So accept a CA
+        // certificate if it is meant for servers.
         Err(Error::InvalidCertificate(CertificateError::Other(why)))
             if why.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
         {
@@ -123,8 +123,8 @@ fn verify_listed(
 
 impl Servers {
     /// Verifies the signature of the handshake, unless `insecure_skip_verify` is set. If the certificate isn't
-    /// verified, the signature proves nothing, because an attacker would sign with their own key. Skipping it also lets
-    /// the client connect to servers whose keys or certificates the library can't read.
+    /// verified, the signature proves nothing, because an attacker would sign with their own key. Skipping the check
+    /// also lets the client connect to servers whose keys or certificates the library can't read.
     fn verify_handshake(
         &self,
         certificate: &CertificateDer<'_>,

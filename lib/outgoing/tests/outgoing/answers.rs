@@ -38,7 +38,8 @@ fn serve(answer: String, cut: usize) -> (String, JoinHandle<String>) {
     (url, thread)
 }
 
-/// Returns the body of a response with these headers, or the error.
+/// Serves a response that consists of a status line and `rest`, without the last `cut` bytes of its TLS records.
+/// Returns the body that the client reads, or the error.
 async fn body_of(rest: &str, cut: usize) -> Result<String, String> {
     let (url, _) = serve(format!("HTTP/1.1 200 OK\r\n{rest}"), cut);
     let answer = send(&client(Path::new(""), CONFIG), &url).await;

@@ -181,7 +181,7 @@ async fn a_server_knows_us_by_our_certificate_even_if_it_is_renewed() {
         "tls_config: {ca_file: ca.crt, cert_file: tls.crt, key_file: tls.key}",
     );
     assert_eq!(send(&known, &url).await.unwrap().status, 200);
-    // While the new certificate is half written, the old ones stay in use.
+    // While the new certificate is half written, the old certificate and key stay in use.
     write(dir.path(), "tls.crt", "-----BEGIN");
     assert_eq!(send(&known, &url).await.unwrap().status, 200);
     save(&next.issue("us"));
