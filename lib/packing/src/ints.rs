@@ -1,12 +1,12 @@
 //! Encodes a column of 64-bit integers.
 //!
-//! The residuals are the values themselves, their differences, or the differences of those, whichever encodes smallest.
-//! They are stored as distances from a base, in units of their greatest common divisor, and are bit-packed in blocks.
-//! The few that are too wide for their block have their high bits stored separately, as *patches*. The *order* is how
-//! often differences were taken: 0, 1 or 2.
+//! The *residuals* are the values themselves, their differences, or their second differences, whichever encodes
+//! smallest. The *order* is the number of times that differences were taken: 0, 1 or 2. Residuals are stored as
+//! distances from a base, in units of their greatest common divisor, and are bit-packed in blocks. If a residual is too
+//! wide for its block, its high bits are stored separately, as a *patch*.
 //!
-//! Layout: `flags`, the first values that differences start from, the first residual, the unit if it is not 1, and then
-//! the blocks. `docs/reference/formats.md` has the details.
+//! The layout is: the flags, the first value and the first difference as far as the order needs them, the first
+//! residual, the unit if it is not 1, and then the blocks. `docs/reference/formats.md` has the details.
 
 use quorate_series::varint::{Reader, put_i64, put_u64, zigzag};
 
@@ -22,13 +22,14 @@ const HAS_UNIT: u8 = 0b0100;
 const CONSTANT: u8 = 0b1000;
 /// The flag in a block's width byte that says that patches follow.
 const HAS_PATCHES: u8 = 0x80;
-/// How many of a block's lowest residuals may be stored as patches.
+/// The maximum number of residuals in a block that are below the block's base. They are stored as patches.
 const LOW_OUTLIERS: usize = 6;
 
 /// Encodes columns. It reuses its buffers, so that it doesn't allocate for each column.
 #[derive(Debug, Default)]
 pub struct IntsEncoder {
-    /// The residuals of the orders 0, 1 and 2. Each is stored as its distance from the first, divided by the unit.
+    /// The residuals of the orders 0, 1 and 2. Each residual is stored as its distance from the first residual of its
+    /// order, divided by the unit.
     residuals: [Vec<i64>; 3],
     /// The plans of the blocks, for each order.
     plans: [Vec<Plan>; 3],
@@ -139,7 +140,8 @@ impl IntsEncoder {
 }
 
 /// Replaces each residual with its distance from `first`, divided by the greatest common divisor of all distances.
-/// Returns that divisor, or 0 if all residuals are equal.
+/// Returns that divisor, or 0 if all residuals are equal. If the division can't be done exactly, the distances stay
+/// undivided and the result is 1.
 fn scale(residuals: &mut [i64], first: i64) -> u64 {
     let mut unit = 0u64;
     let mut overflow = false;
@@ -179,8 +181,9 @@ fn gcd(mut a: u64, mut b: u64) -> u64 {
     a
 }
 
-/// Returns which orders are worth trying, judging by the spread of the values, their differences and the differences of
-/// those. Differences are always tried. Measuring the other orders exactly would cost as much as encoding them.
+/// Returns which orders are worth trying, judging by the spread of the values, of their differences and of their second
+/// differences. Order 1 is always tried. The spread is only an estimate, but measuring the size of an order exactly
+/// would cost as much as encoding it.
 fn likely_orders(values: &[i64]) -> [bool; 3] {
     let (Some(first), Some(last)) = (values.first(), values.last()) else {
         return [true; 3];
@@ -220,7 +223,7 @@ fn plan(block: &[i64]) -> Plan {
         }
     }
     let from_lowest = plan_from(block, lowest[0]);
-    // A base above the minimum saves space only if the few values below it are far below all other values.
+    // A base above the minimum saves space only if the few values below that base are far below all other values.
     let lowest = &lowest[..block.len().min(LOW_OUTLIERS + 1)];
     let gap = |two: &[i64]| two[1].wrapping_sub(two[0]) as u64;
     let widest = lowest.windows(2).max_by_key(|two| gap(two));
@@ -325,7 +328,7 @@ pub fn decode_all(bytes: &[u8], count: usize, out: &mut Vec<i64>) -> Result<(), 
     }
 }
 
-/// Appends `count` values of the column at the front of `reader`.
+/// Decodes the column of `count` values at the front of `reader`, and appends the values to `out`.
 pub fn decode(reader: &mut Reader<'_>, count: usize, out: &mut Vec<i64>) -> Result<(), CodecError> {
     decode_column(reader, count, out, |value| value).ok_or(CodecError::Malformed)
 }
@@ -458,7 +461,7 @@ mod tests {
         assert_eq!(round_trip(&[7; 500]), 2);
         let squares: Vec<i64> = (0..1000).map(|i| i * i).collect();
         assert!(round_trip(&squares) <= 6);
-        // A counter of pages that was reset twice.
+        // A counter of memory pages, in bytes, that was reset twice.
         let pages: Vec<i64> = (0..1024).map(|i| (i % 400) * 4096 * (3 + i % 2)).collect();
         assert!(round_trip(&pages) < 1024 * 10 / 8 + 60);
     }

@@ -16,7 +16,8 @@ use super::ints::{self, IntsEncoder};
 
 /// The largest exponent of ten tried.
 const EXPONENT_MAX: u8 = 15;
-/// The codec byte of a column of float bits. A smaller codec byte is the exponent of a column of decimals.
+/// The codec byte of a column of float bits. A codec byte below this number stands for a column of decimals, and is
+/// that column's exponent.
 const CODEC_BITS: u8 = 16;
 /// If a column's first values have at most this many decimal places, the codec for near decimals isn't tried. Nine
 /// places are enough for nanoseconds.
@@ -30,7 +31,7 @@ const CODEC_NEAR: u8 = 32;
 const NEAR_UNITS: i64 = 1 << 12;
 /// The flag in the codec byte that says that exceptions follow.
 const HAS_EXCEPTIONS: u8 = 0x80;
-/// At most one in this many values may be stored raw.
+/// At most one in this many values may be stored raw. Stale markers don't count.
 const VALUES_FOR_AN_EXCEPTION: usize = 16;
 /// The number of values at the start of a column from which the exponent is guessed.
 const GUESS_VALUES: usize = 32;
@@ -77,7 +78,7 @@ impl ValuesEncoder {
             self.put_near_decimals(exponent, out);
             true
         }) {
-            // The shorter encoding is kept.
+            // Both encodings are written, and the shorter one is kept.
             let second_from = out.len();
             self.put_plain(bits, guess, out);
             if out.len() - second_from < second_from - from {
@@ -121,7 +122,8 @@ impl ValuesEncoder {
         self.ints.encode(&self.distances, out);
     }
 
-    /// Fills mantissas and distances for the smallest exponent that suits every value.
+    /// Fills `mantissas` and `distances` for the smallest exponent at which every value is a near decimal, and returns
+    /// that exponent. Returns `None` if there is no such exponent.
     fn take_near_decimals(&mut self, bits: &[u64]) -> Option<u8> {
         let mut exponent = 0;
         'exponents: loop {
@@ -141,7 +143,8 @@ impl ValuesEncoder {
         }
     }
 
-    /// Fills the mantissas and the exceptions, and returns how many exceptions have to be stored raw.
+    /// Fills `mantissas` and `exceptions`. Returns the number of exceptions that have to be stored raw, which are all
+    /// except stale markers.
     fn take_decimals(&mut self, bits: &[u64], exponent: u8) -> usize {
         let power = POWERS[usize::from(exponent)];
         self.mantissas.clear();
@@ -205,7 +208,8 @@ fn mantissa(bits: u64, power: f64) -> Option<i64> {
         .then_some(mantissa)
 }
 
-/// Returns the mantissa of the decimal that is nearest to a float, and their distance in units in the last place.
+/// Returns the mantissa of the decimal that is nearest to a float, and the distance between the two in units in the
+/// last place. Returns `None` if the mantissa or the distance is too large.
 #[inline]
 fn near_mantissa(bits: u64, power: f64) -> Option<(i64, i64)> {
     let scaled = (f64::from_bits(bits) * power).round_ties_even();
@@ -219,8 +223,9 @@ fn near_mantissa(bits: u64, power: f64) -> Option<(i64, i64)> {
         .then_some((mantissa, distance))
 }
 
-/// Returns the smallest exponent that suits all values, ignoring values that no exponent suits. Returns `None` if more
-/// than `unsuited_max` values are ignored.
+/// Returns the smallest exponent that suits all values, ignoring stale markers and values that no exponent suits.
+/// Returns `None` if there are more than `unsuited_max` values that no exponent suits. A run of equal values counts
+/// once.
 fn find_exponent(bits: &[u64], unsuited_max: usize) -> Option<u8> {
     let mut exponent = 0;
     let mut unsuited = 0;

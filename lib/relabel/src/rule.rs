@@ -42,7 +42,7 @@ enum Action {
         name: Replacement,
         value: Replacement,
     },
-    /// Keeps the series that match if the field is true, and drops them if it is false.
+    /// If the `bool` is true, keeps only the series that match. If it is false, drops them.
     KeepIfMatch(bool),
     KeepIfEqual(bool),
     KeepLabelsIfMatch(bool),
@@ -166,7 +166,8 @@ impl Rule {
 
     fn apply(&self, labels: &mut LabelsBuilder) -> bool {
         if !self.condition.select(labels) {
-            // `keep` with a condition drops everything that doesn't meet the condition.
+            // The rule doesn't apply to a series that doesn't meet its condition. The exceptions are `keep` and
+            // `keep_metrics`, which drop such a series.
             return !matches!(self.action, Action::KeepIfMatch(true));
         }
         let values: Vec<&str> = self

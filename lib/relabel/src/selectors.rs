@@ -31,7 +31,7 @@ impl Selectors {
     }
 }
 
-/// The labels of a series like `up{job="node"}`.
+/// Parses a series like `up{job="node"}`, and returns its labels.
 pub fn parse_series(text: &str) -> Result<Labels, SeriesError> {
     let matchers = parse_selector(text)?;
     if let Some(matcher) = matchers.iter().find(|matcher| matcher.op() != MatchOp::Eq) {

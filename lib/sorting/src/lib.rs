@@ -1,8 +1,8 @@
 //! A stable sort that is compiled only once.
 //!
-//! Each call of the standard library's `sort` adds its own copy of the algorithm to the program, which costs about 7 kB
-//! and compile time. The methods here give the same results, but are slower by one indirect call for each comparison.
-//! Use them unless the sort shows up in a profile, as it does for samples, labels and the results of queries.
+//! Each call site of the standard library's `sort` adds its own copy of the algorithm to the program, which costs about
+//! 7 kB and compile time. The methods here give the same results, but are slower by one indirect call for each
+//! comparison. Use them unless the sort shows up in a profile, as the sorts of samples, labels and query results do.
 
 use std::cmp::Ordering;
 

@@ -18,6 +18,7 @@ impl Samples<'_> {
     }
 
     /// Interpolates the value at `time_ms`, which must be later than sample `next - 1` and no later than sample `next`.
+    /// Returns `None` if a sample that is needed doesn't exist.
     fn interpolated(&self, next: usize, time_ms: i64) -> Option<f64> {
         let next_ms = self.time_ms(next)?;
         let value = self.values[next];
@@ -63,7 +64,7 @@ impl Moments {
         (moments.count >= 2.0).then_some(moments)
     }
 
-    /// Welford's update.
+    /// Adds a pair of values, with Welford's online algorithm.
     fn add(&mut self, a: f64, b: f64) {
         let from_a = a - self.means.0;
         let from_b = b - self.means.1;

@@ -1,4 +1,4 @@
-//! A fit: the model that is derived from a series' history and cached in its place.
+//! A fit: the model that is derived from a series' history. It is cached instead of the history.
 
 use crate::band::Band;
 use crate::history::{History, held};
@@ -44,8 +44,8 @@ impl Fit {
     }
 
     /// Returns the value that a sparse series is assumed to have between two of its samples, given its values at the
-    /// `recent` points. Returns `None` for a series that has a value at nearly every point, because a gap in such a
-    /// series really means missing data.
+    /// `recent` points. Returns `None` if the newest value is too old to be carried forward. Also returns `None` for a
+    /// series that has a value at nearly every point, because a gap in such a series really means missing data.
     pub fn between_samples(&self, recent: &[f64]) -> Option<f64> {
         held(recent, self.hold).filter(|_| self.hold > 1)
     }

@@ -9,23 +9,25 @@ use crate::quantile::{median, present, quantile};
 const NO_CHANGE: f64 = 0.25;
 /// Growth depends on the weekday if one day's growth is less than this share of the mean.
 const SLOW_DAY: f64 = 0.6;
-/// Growth counts as stopped if it was absent on this many consecutive days on which it was expected, up to the present.
-/// The number allows for two holidays in a row.
+/// Growth counts as stopped if it was absent on each of the last days on which it was expected. This is the number of
+/// those days, which allows for two holidays in a row.
 const LAST_DAYS: usize = 3;
 
 /// Returns the cumulative growth at each part of the coming week, predicted from the `parts` of two weeks. Returns
-/// `None` unless the series moves in one direction, and much more slowly on some weekdays. `has_slope` says whether the
-/// last days all grew by about the same amount.
+/// `None` unless the series moves in one direction, does so much more slowly on some weekdays, and its growth is too
+/// large to be chance. The earlier week must not contradict that pattern. `has_slope` says whether the last days all
+/// grew by about the same amount.
 pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     let day = parts.len() / 14;
-    // Measure each day's values relative to its start, so that a cleanup of the disk distorts only one day.
+    // Measure each day's values relative to the day's start, so that a cleanup of the disk distorts only one day.
     let start = |part: usize| parts[(part - part % day).saturating_sub(1)];
     let within_day = Vec::from_iter(parts.iter().enumerate().map(|(part, value)| value - start(part)));
     let typical = |part: usize| {
         let typical = SimilarDays::of(&within_day, part).typical();
         let last = within_day[7 * day + part];
-        // If this weekday has values only in the last week, the adjacent days would outweigh it, and would hide that
-        // growth pauses on this weekday. So its own value is used if that is smaller.
+        // If this weekday has values only in the last week, the adjacent days would outweigh them, and would hide a
+        // pause of growth on this weekday. So the last week's value is used if its magnitude is smaller than that of
+        // the typical value.
         if within_day[part].is_nan() && last.abs() < typical.abs() {
             last
         } else {
@@ -84,7 +86,7 @@ fn stands_out(growth: f64, within_day: &[f64]) -> bool {
 }
 
 /// Returns the expected change on each weekday, corrected for holidays. If a weekday typically grows slowly but grew
-/// faster in either week, the faster growth is expected. It is capped at the growth of the fastest weekday.
+/// faster in either week, the faster growth is expected, up to the typical growth of the fastest weekday.
 fn without_holidays(typical: [f64; 7], actual: &[f64; 14]) -> [f64; 7] {
     let sign = typical.iter().sum::<f64>().signum();
     let fastest = typical.iter().fold(0.0, |max: f64, one| max.max(sign * one));

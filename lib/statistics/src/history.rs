@@ -1,4 +1,5 @@
-//! The history with which a series is compared: two weeks of its values, taken at multiples of five minutes.
+//! The history with which a series is compared: two weeks of its values, taken at times that are multiples of five
+//! minutes.
 //!
 //! Such a time is a *point*. Points are numbered from the Unix epoch. They don't depend on the steps of a query, so a
 //! value has the same score at every zoom level.
@@ -44,7 +45,8 @@ pub fn end_at(time_ms: i64) -> i64 {
     point - point.rem_euclid(PERIOD as i64) - LAG as i64
 }
 
-/// Two weeks of values, in which NaN marks a gap. Its days and their parts are counted back from its end.
+/// Two weeks of values, in which NaN marks a gap. The boundaries of days, and of the parts of a day, are counted back
+/// from the end of the history.
 pub(crate) struct History {
     pub(crate) values: Vec<f64>,
     /// The point after the last value.
@@ -55,7 +57,8 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Creates the history that ends before the point `end`. Returns `None` if there are too few values.
+    /// Creates the history that ends before the point `end`. Returns `None` if there are fewer than `MIN_VALUES`
+    /// values, or if the oldest value is less than a day old.
     pub(crate) fn new(points: &[f64], end: i64) -> Option<History> {
         let mut values = vec![f64::NAN; HISTORY];
         for (value, point) in values.iter_mut().rev().zip(points.iter().rev()) {

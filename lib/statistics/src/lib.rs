@@ -20,10 +20,10 @@ pub mod trend;
 /// variation at all.
 pub const MAX_SCORE: f64 = 1e6;
 
-/// The largest usable value. Larger values count as missing, because sums of them could overflow.
+/// The largest magnitude of a usable value. Larger values count as missing, because sums of them could overflow.
 const MAX_VALUE: f64 = 1e300;
 
-/// Whether statistics can be computed from a value. NaN and infinities count as missing.
+/// Whether statistics can be computed from a value. NaN, infinities and values beyond ±1e300 count as missing.
 pub fn is_usable(value: f64) -> bool {
     value.abs() <= MAX_VALUE
 }

@@ -9,7 +9,7 @@ use crate::quantile::{greater, lesser, median, nth, present, quantile};
 /// The number of points for which a deviation must last in order to count. This matches an alert with `for: 15m`.
 const LASTING: usize = 3;
 /// The number of points at the end of the history that are ignored. Otherwise an ongoing incident would count as usual
-/// before it has become the series' new level.
+/// even before it has lasted long enough to become the series' new level.
 const UNSETTLED: usize = 12 * HOUR;
 /// The factor by which a limit exceeds the usual deviations. Without this margin, a deviation that recurs every week
 /// would exceed the limit every other week.
@@ -21,13 +21,13 @@ const MIN_DEVIATIONS: f64 = 2.0 * 1.4826;
 /// because two calm weeks don't show how much the series can vary from day to day.
 const MIN_SWING_SHARE: f64 = 0.2;
 /// For a series without a rhythm, the quantile of last week's deviations that counts as usual. Such a series often has
-/// bursts on only a few days, so the quantile excludes only 50 minutes of the week.
+/// bursts on only a few days, so the quantile is high: it excludes only 50 minutes of the week.
 const USUAL_SHARE: f64 = 0.995;
 /// The additional margin for a series that has no rhythm, and is so sparse that a single sample lasts long enough to
 /// fire an alert.
 const SPARSE_MARGIN: f64 = 1.15;
-/// The largest limit of a series without a rhythm. It is a multiple of the deviation that was not exceeded on three out
-/// of four days.
+/// The largest limit of a series without a rhythm, as a multiple of the deviation that the series stayed within on
+/// three out of four days.
 const MAX_BURST: f64 = 4.0;
 
 /// Returns the limits below and above the core. For each point of the history, `residuals` has the value's distance
@@ -53,8 +53,8 @@ pub(crate) fn of(values: &[f64], residuals: &[f64], deviations: &[f64], swing: O
     limits.map(|limit| limit.max(noise))
 }
 
-/// Returns the signed deviation that lasted throughout `deviations`: the smallest one if all have the same sign, and
-/// otherwise 0. Returns NaN if any of them is missing.
+/// Returns the signed deviation that lasted throughout `deviations`. That is the one closest to 0 if all have the same
+/// sign, and otherwise 0. Returns NaN if any of them is missing.
 fn lasting(deviations: &[f64]) -> f64 {
     let others = deviations[1..].iter().copied();
     let least = others.clone().fold(deviations[0], lesser);
@@ -67,7 +67,8 @@ fn lasting(deviations: &[f64]) -> f64 {
     }
 }
 
-/// Returns the size of the deviation in the direction `sign` that was not exceeded on at least three out of four days.
+/// Returns the size of the deviation in the direction `sign` that the series stayed within on at least three out of
+/// four days.
 fn of_most_days(lasting: &[f64], sign: f64) -> f64 {
     let largest = |day: &[f64]| {
         day.iter()

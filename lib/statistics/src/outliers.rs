@@ -8,7 +8,7 @@ use crate::correlation::Samples;
 use crate::quantile::{median, nth, present};
 use crate::{is_usable, scattered};
 
-/// A window is divided into this many parts.
+/// The number of parts into which the window of samples is divided.
 const PARTS: usize = 16;
 /// The maximum number of other series, called *peers*, with which each series is compared. If there are more series,
 /// the peers are a sample of them, which keeps the cost linear.

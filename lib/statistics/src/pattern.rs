@@ -46,8 +46,8 @@ pub(crate) fn fill_gaps(parts: &mut [f64], daily: &[f64]) {
         .for_each(|(part, daily)| *part = *daily);
 }
 
-/// The values that predict a time of the coming week: those of the same weekday in both weeks, and those of the days
-/// before and after it.
+/// The values that predict a time of the coming week. They are the values at that time of day on the same weekday of
+/// both weeks, and on the days before and after that weekday in the last week.
 ///
 /// Every working day is next to another working day, and every weekend day is next to another weekend day. So similar
 /// days are the majority in every time zone, and a single incident or holiday can't decide the result.
@@ -93,7 +93,8 @@ impl SimilarDays {
         (!(a + b + c + d).is_nan()).then_some((one.min(other), one.max(other)))
     }
 
-    /// Returns the value farthest from `from` that the weekday reached in both weeks.
+    /// Returns the value farthest from `from` that the weekday reached in both weeks. Returns `from` if a week has no
+    /// value, or if the two values are on different sides of `from`.
     pub(crate) fn reached_twice(self, from: f64) -> f64 {
         let [one, other] = self.same_weekday;
         if (one + other).is_nan() {

@@ -1,6 +1,6 @@
 //! Random numbers that are reproducible on every machine.
 
-/// SplitMix64: small and fast.
+/// The generator SplitMix64, which is small and fast.
 #[derive(Debug)]
 pub struct Random(u64);
 
@@ -17,7 +17,7 @@ impl Random {
         crate::scattered(self.0)
     }
 
-    /// Returns a number from 0 to 1.
+    /// Returns a number that is at least 0 and below 1.
     pub fn unit(&mut self) -> f64 {
         (self.bits() >> 11) as f64 / (1_u64 << 53) as f64
     }

@@ -47,7 +47,7 @@ fn spread(values: &[f64]) -> f64 {
     mean(values.iter().map(|value| (value - middle).abs()))
 }
 
-/// The mean of the values that are not NaN. It is NaN itself if they are fewer than half of all.
+/// Returns the mean of the values that are not NaN, or NaN if more than half of the values are NaN.
 fn mean(values: impl ExactSizeIterator<Item = f64>) -> f64 {
     let all = values.len();
     let known = values.filter(|value| !value.is_nan());

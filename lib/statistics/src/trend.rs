@@ -1,6 +1,7 @@
 //! Forecasts. A forecast is the sum of a level, a slope, a daily or weekly pattern, and a share of the series' present
-//! *departure*. The departure is the difference between the series and the first three terms. The share, called
-//! *persistence*, is how much of a departure has usually remained after the same time in the past.
+//! *departure*. The departure is the difference between the series and the sum of the first three terms. The share is
+//! called *persistence*. It says how much of a departure has usually remained in the past, after a time as long as the
+//! forecast's horizon.
 
 use crate::history::{DAY, HOUR, History, POINT_MS, WEEK, held, level, point_at};
 use crate::pattern::{self, SimilarDays};
@@ -8,7 +9,8 @@ use crate::profile::Profile;
 use crate::quantile::{median, median_of, present};
 use crate::{growth, rhythm};
 
-/// A pattern has a value for each half of an hour, and is interpolated between them.
+/// The number of points in half an hour. A pattern has a value for each half hour, and is interpolated between these
+/// values.
 const WIDTH: usize = HOUR / 2;
 const DAY_PARTS: usize = DAY / WIDTH;
 const WEEK_PARTS: usize = WEEK / WIDTH;
@@ -18,8 +20,9 @@ const SLOPE_POINTS: usize = 4 * DAY;
 /// A series has a slope only if its median day-to-day change is this many times the median absolute deviation of those
 /// changes.
 const SLOPE_DEVIATIONS: f64 = 1.5;
-/// The number of recent points that show whether growth has stopped. It has if their day-to-day changes are less than
-/// `STOPPED_SHARE` of the usual change. A cleanup isn't mistaken for a stop, because it makes those changes large.
+/// The number of recent points that show whether growth has stopped. Growth has stopped if their median day-to-day
+/// change is less than `STOPPED_SHARE` of the usual change. A disk cleanup isn't mistaken for a stop, because it makes
+/// those changes large.
 const STOPPED_POINTS: usize = 6 * HOUR;
 const STOPPED_SHARE: f64 = 0.2;
 /// The present departure is the median of this many points, so that a single spike doesn't move the forecast.
@@ -43,8 +46,8 @@ pub struct Trend {
     weekly: Profile<i8, WEEK_PARTS>,
     /// The share of a departure that is left after each of the horizons.
     persistence: [f32; HORIZONS.len()],
-    /// Whether forecasts may be below zero. This is allowed for a declining series, so that an alert can ask when it
-    /// will reach zero.
+    /// Whether forecasts may be below zero. They may if the history has a negative value. They also may for a declining
+    /// series, so that an alert can ask when the series will reach zero.
     may_be_negative: bool,
     hold: u8,
 }
@@ -77,8 +80,8 @@ impl Trend {
             // The series had no values in the last week, so take the level from the whole history.
             trend.level = level(&history.values);
         } else if repeats_weekly {
-            // An unusual last day is as often a holiday as the start of a new level. So the level is set halfway
-            // between the last day's median and the whole week's.
+            // An unusual last day is as likely to be a holiday as the start of a new level. So the level is set halfway
+            // between the last day's median and the whole week's median.
             trend.level = trend
                 .level
                 .midpoint(median(&mut present(residuals.iter().copied())));
@@ -122,8 +125,8 @@ impl Trend {
     }
 
     /// Returns the forecast for `seconds` after `time_ms`, which is in Unix milliseconds. `value` is the series' value
-    /// at `time_ms`, and `recent` has its values at the points up to then. Returns `None` if `value` is NaN or
-    /// infinite.
+    /// at `time_ms`, and `recent` has its values at the points up to then. Returns `None` if `value` is NaN, infinite,
+    /// or too large to be usable.
     pub fn forecast(&self, time_ms: i64, value: f64, recent: &[f64], seconds: f64) -> Option<f64> {
         if !crate::is_usable(value) {
             return None;

@@ -1,7 +1,8 @@
 //! Limits on the parser's work, and the messages for a text that exceeds them.
 //!
-//! The parser's own defaults refuse good files: many comments in a row, one anchor that is used often, a long list. The
-//! real danger is a small text whose aliases expand to a huge one, so the limits here are relative to the text's size.
+//! The parser's default limits refuse valid files, such as those with many comments in a row, with an anchor that is
+//! used often, or with a long list. The real danger is a small text whose aliases expand to a huge one, so the limits
+//! here are relative to the text's size.
 
 use serde::de::IgnoredAny;
 use serde_saphyr::budget::BudgetBreach;
@@ -9,7 +10,7 @@ use serde_saphyr::{Error, Options};
 
 use crate::error::SyntaxError;
 
-/// The number of values that any text may have once its aliases are expanded, however short it is.
+/// The number of values that a text may have after its aliases are expanded, however short the text is.
 const BASE_VALUES: usize = 250_000;
 /// In addition to `BASE_VALUES`, a text may have one value for every this many of its bytes. Four bytes is the length
 /// of the shortest list item: `- a` and a line break.
@@ -17,7 +18,8 @@ const BYTES_PER_VALUE: usize = 4;
 /// The number of bytes that aliases may add to the scalars of a text. It is large because texts that earlier releases
 /// have stored may need that much.
 const ALIASED_BYTES: usize = 64 << 20;
-/// The bytes that aliases may add to any new text of a tenant, however short it is.
+/// The number of bytes that aliases may add to a text that a tenant submits, however short the text is. Such a text is
+/// called *new* here, as opposed to one that is already stored.
 const BASE_NEW_ALIASED_BYTES: usize = 2 << 20;
 /// Aliases may add this many more bytes for each byte of a new text.
 const NEW_ALIASED_BYTES_PER_BYTE: usize = 4;
@@ -69,7 +71,8 @@ pub(crate) fn options(text: &str) -> Options {
 
 fn options_within(text: &str, aliased_bytes: usize) -> Options {
     let values = max_values(text);
-    // At worst a value takes four events: two as a list or a mapping, and two for a document of its own.
+    // At worst, a value takes four parser events: two for the start and end of a list or a mapping, and two more if the
+    // value is a whole document.
     let events = 4 * values;
     let mut options = serde_saphyr::options! {
         with_snippet: false,
@@ -116,8 +119,8 @@ pub(crate) fn exceeded(error: &Error, text: &str) -> Option<String> {
         },
         Error::AliasReplayLimitExceeded { .. } | Error::AliasReplayCounterOverflow { .. } => Some(too_many()),
         Error::AliasReplayStackDepthExceeded { .. } => Some(too_deep()),
-        // This also means too much nesting. The scanner looks ahead, so it hits its own limit before the parser hits
-        // ours.
+        // This error also means too much nesting. The scanner looks ahead, so it hits its own limit before the parser
+        // hits ours.
         Error::ExternalMessage { msg, .. } if msg.contains("recursion limit") => Some(too_deep()),
         _ => None,
     }
@@ -156,7 +159,7 @@ mod tests {
         assert_eq!(check_aliases(&repeated(24)), Ok(()));
         let error = check_aliases(&repeated(26)).unwrap_err();
         assert!(error.message.contains("aliases add more than 2 MiB"), "{error:?}");
-        // A stored text is still read.
+        // `Node::parse` has a higher limit than `check_aliases`, so that texts that are already stored stay readable.
         let root = Node::parse(&repeated(100)).unwrap();
         assert!((10_100_000..10_200_000).contains(&root.memory_bytes()));
         assert_eq!(check_aliases("a: &x [*y"), Ok(()));

@@ -67,7 +67,8 @@ fn has_placeholder(line: &str) -> bool {
 /// Returns a more exact error if `error` is caused by a missing closing quote.
 ///
 /// Like Go's parser, ours reads a quoted text up to the next quote, however far away that is, and only fails there. So
-/// the text is parsed again with strict indentation, which fails at the first line that the unclosed text runs into.
+/// the document is parsed again with strict indentation, which fails at the first line that the unclosed quoted text
+/// runs into.
 fn open_quote(error: &ScanError, text: &str) -> Option<ScanError> {
     let follows_quote = matches!(
         error.kind(),
@@ -79,8 +80,8 @@ fn open_quote(error: &ScanError, text: &str) -> Option<ScanError> {
     let mut strict = Options::default();
     strict.strict_indentation = true;
     let strict_error = Parser::new_from_str_with_options(text, strict).find_map(Result::err)?;
-    // The strict parser may also stop at an earlier quoted text that is properly closed. Our parser has read past such
-    // a text, so it isn't the cause.
+    // The strict parser may also stop at an earlier quoted text that is properly closed. The normal parser has read
+    // past such a text, so that text isn't the cause.
     let (_, last_read) = Parser::new_from_str(text).map_while(Result::ok).last()?;
     let is_same_text = last_read.end.line() < strict_error.marker().line();
     let runs_on = matches!(strict_error.kind(), ErrorKind::InvalidQuotedScalarIndent);

@@ -55,7 +55,8 @@ impl Diagnostics {
         self.0.borrow_mut().push(Diagnostic { line, column, what });
     }
 
-    /// Parses `text` and passes it to `read`. Fails with all diagnostics, sorted by position.
+    /// Parses `text` and passes its root to `read`. Fails if there is any diagnostic, and then returns all diagnostics,
+    /// sorted by position.
     pub fn gather<T>(text: &str, read: impl FnOnce(&Node, &Diagnostics) -> T) -> Result<T, Vec<Diagnostic>> {
         let root = Node::parse(text).map_err(|error| vec![error.into()])?;
         let diagnostics = Diagnostics::default();
@@ -76,7 +77,7 @@ impl From<SyntaxError> for Diagnostic {
     }
 }
 
-/// The entries of a mapping, each read once. A key without a value counts as absent.
+/// The entries of a mapping. Each entry can be taken once. For most methods, a key without a value counts as absent.
 pub struct Fields<'a> {
     /// The mapping.
     pub node: &'a Node,
@@ -128,7 +129,7 @@ impl<'a> Fields<'a> {
         self.diagnostics.at(self.node, what);
     }
 
-    /// The value of a key.
+    /// Takes the value of a key. Returns `None` if the key is absent or its value is null.
     pub fn take(&mut self, name: &str) -> Option<&'a Node> {
         self.section(name)
             .filter(|node| !matches!(node.value, Value::Null))
@@ -176,7 +177,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// `true` or `false`.
+    /// Takes a boolean, which must be `true` or `false`.
     pub fn flag(&mut self, name: &str) -> Option<bool> {
         self.read(name, |text| match text {
             "true" => Ok(true),
@@ -223,7 +224,8 @@ impl<'a> Fields<'a> {
         self.read(name, parse).filter(|count| *count > 0)
     }
 
-    /// Takes a text, or returns `default` if the key is missing altogether.
+    /// Takes a text, or returns `default` if the mapping doesn't have the key. A key without a value gives an empty
+    /// text.
     pub fn text_or(&mut self, name: &str, default: &str) -> String {
         let is_written =
             matches!(&self.node.value, Value::Mapping(all) if all.iter().any(|(key, _)| key.name == name));
@@ -234,7 +236,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// The items of a list of texts.
+    /// Takes a list of texts, and returns the texts without their nodes.
     pub fn strings(&mut self, name: &str) -> Vec<String> {
         self.texts(name)
             .into_iter()
@@ -258,7 +260,7 @@ impl<'a> Fields<'a> {
             .any(|(key, node)| key.name == name && matches!(node.value, Value::Sequence(_)))
     }
 
-    /// A mapping from names to texts. An entry without a value is an empty text.
+    /// Takes a mapping from names to texts. An entry without a value gives an empty text.
     pub fn map(&mut self, name: &str) -> BTreeMap<String, String> {
         let Some(node) = self.take(name) else {
             return BTreeMap::new();

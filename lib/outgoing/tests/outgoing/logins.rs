@@ -1,4 +1,4 @@
-//! Credentials, headers, redirects and bounds.
+//! Tests of credentials, headers, redirects, and the limits on size and time.
 
 use std::fs;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A server that answers as its test says, and remembers what it was asked.
+//! A test server that responds as its test specifies, and records the requests.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -130,7 +130,7 @@ async fn serve(
             Ok::<_, hyper::Error>(answer(&one))
         }
     });
-    // A client may hang up at any time.
+    // The result is ignored, because a client may hang up at any time.
     let _ended = auto::Builder::new(TokioExecutor::new())
         .serve_connection(TokioIo::new(stream), service)
         .await;

@@ -15,12 +15,13 @@ use crate::{limits, rhythm};
 use shift::{Scale, Shift};
 use usual::Pattern;
 
-/// The number of points in a quarter of an hour. The pattern has one value for each quarter.
+/// The number of points in a quarter of an hour. Points are five minutes apart. The pattern has one value for each
+/// quarter.
 const WIDTH: usize = HOUR / 4;
-/// The number of quarters on either side whose pattern the core also covers. That is one hour, because daylight saving
-/// time moves a pattern that far.
+/// The core of a quarter also covers the pattern of this many quarters on either side. That is one hour, because
+/// daylight saving time moves a pattern that far.
 const NEAR: usize = HOUR / WIDTH;
-/// The smallest limit, as a share of the series' level.
+/// The smallest limit, as a share of the series' level, which is the median of its last day.
 const MIN_SHARE: f64 = 0.02;
 
 /// The usual range of a series' values during the period of a fit.
@@ -34,7 +35,7 @@ pub struct Band {
 struct Quarter {
     expected: f64,
     core: (f64, f64),
-    /// The limits on either side of the core.
+    /// The limits below and above the core.
     below: f64,
     above: f64,
 }
@@ -66,8 +67,8 @@ impl Band {
             part.iter_mut().for_each(|value| *value = beyond(*value, core));
         }
         // On the scale of square roots, the minimum share is halved, because a small relative change of a value changes
-        // its root by half as much. `rounding` widens the core, so that a value that repeats exactly gets a score of 0
-        // although its root was rounded.
+        // its root by half as much. `rounding` widens the core slightly. Without it, rounding errors in the root could
+        // give a value that repeats exactly a score other than 0.
         let (min_share, rounding) = match scale {
             Scale::Linear => (MIN_SHARE, 0.0),
             Scale::Root => (MIN_SHARE / 2.0, f64::EPSILON),

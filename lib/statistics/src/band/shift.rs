@@ -35,8 +35,8 @@ impl Scale {
     }
 }
 
-/// How the last day differed from the pattern. A day with little load doesn't show whether a change adds to the load or
-/// multiplies it, so both an offset and a factor are kept.
+/// How the last day differed from the pattern. Both an offset and a factor are kept, because a day with little load
+/// doesn't show whether a change adds to the load or multiplies it.
 #[derive(Clone, Copy)]
 pub(super) struct Shift {
     scale: Scale,
@@ -61,7 +61,8 @@ impl Shift {
             Scale::Linear => 1.0,
             Scale::Root => last_day(&|value, usual| if usual > 0.0 { value / usual } else { f64::NAN }),
         };
-        // A pattern close to zero gives no usable factor, and a huge factor would overflow.
+        // The factor falls back to 1 if it is NaN or huge. That happens if the pattern is close to zero, and a huge
+        // factor would overflow.
         let factor = if factor < MAX_SCORE.sqrt() { factor } else { 1.0 };
         Shift {
             scale,

@@ -14,7 +14,7 @@ pub(super) struct Pattern {
     quarters: Vec<f64>,
     /// What would have been expected in each quarter of the history.
     pub(super) past: Vec<f64>,
-    /// The daily pattern. It is empty if the weekly pattern has no gap to fill.
+    /// The daily pattern. It is computed only if the weekly pattern is unused or has gaps, and is empty otherwise.
     daily: Vec<f64>,
 }
 
@@ -42,9 +42,9 @@ impl Pattern {
     }
 
     /// Returns the value with which `value` is compared in a quarter of the history. Normally that is the quarter's
-    /// expected value. For a weekly pattern, anything between the expected value and the value of a week earlier counts
-    /// as usual, and the point of that range nearest to `value` is returned. Otherwise the quietest day of every week
-    /// would look like a new level.
+    /// expected value. For a weekly pattern, the whole range between the expected value and the value of a week earlier
+    /// counts as usual, and the value in that range that is nearest to `value` is returned. Otherwise the quietest day
+    /// of every week would look like a new level.
     pub(super) fn nearest(&self, quarter: usize, value: f64) -> f64 {
         let earlier = quarter
             .checked_sub(WEEK / WIDTH)
@@ -63,8 +63,8 @@ impl Pattern {
         if self.is_weekly && !typical.is_nan() {
             return (typical, days.middle().unwrap_or((typical, typical)));
         }
-        // Even a series without a rhythm may show a job that runs weekly. So the range extends to any value that this
-        // weekday reached in both weeks.
+        // Even a series without a rhythm may show a job that runs weekly. So the range extends to a value that the
+        // series reached at this time of the week in both weeks.
         let daily = self.daily[quarter % self.daily.len()];
         let reached = daily + limits::MARGIN * (days.reached_twice(daily) - daily);
         (daily, (lesser(daily, reached), greater(daily, reached)))

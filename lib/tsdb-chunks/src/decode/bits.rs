@@ -48,8 +48,8 @@ impl<'a> BitReader<'a> {
         Ok((raw >> 1) as i64 ^ -((raw & 1) as i64))
     }
 
-    /// Reads a signed number of `size` bits. Unlike in two's complement, the positive half of the range has the extra
-    /// value.
+    /// Reads a signed number of `size` bits. Unlike in two's complement, the range includes 2^(size-1) and excludes
+    /// -2^(size-1).
     pub(super) fn signed(&mut self, size: u32) -> Result<i64, ChunkError> {
         let raw = self.read(size)? as i64;
         Ok(if size < 64 && raw > 1 << (size - 1) {

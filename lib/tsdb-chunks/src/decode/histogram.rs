@@ -43,9 +43,9 @@ pub fn decode(encoding: u8, data: &[u8], out: &mut Vec<Histogram>) -> Result<(),
     }
     let mut bits = BitReader::new(body);
     let layout = Layout::read(&mut bits)?;
-    // These are the hints of the first histogram and of all later ones. No counter is reset within a chunk. For the
-    // first histogram, the header is trusted if it reports a reset, but not if it reports none, because the preceding
-    // chunk may have been deleted.
+    // `hints` has the counter reset hint of the first histogram, and that of all later histograms. No counter is reset
+    // within a chunk. For the first histogram, the header is trusted if it reports a reset. If it reports no reset, the
+    // hint is "unknown", because the preceding chunk may have been deleted.
     let hints = match header[2] >> 6 {
         0b11 => (GAUGE, GAUGE),
         0b10 => (RESET, NOT_RESET),
@@ -77,7 +77,7 @@ impl Layout {
             for _ in 0..count {
                 custom_values.push(match bits.varbit_uint()? {
                     0 => f64::from_bits(bits.read(64)?),
-                    // Stored as thousandths, plus one.
+                    // Any other number is the bound in thousandths, plus one.
                     thousandths => (thousandths - 1) as f64 / 1_000.0,
                 });
             }
@@ -91,7 +91,8 @@ impl Layout {
         })
     }
 
-    /// Returns a histogram of this layout with all counts zero.
+    /// Returns a histogram of this layout with all counts zero. If the sum is a stale marker, the histogram has no
+    /// layout.
     fn empty(&self, timestamp: i64, sum_bits: u64, reset_hint: u32) -> Histogram {
         let sum = Some(f64::from_bits(sum_bits));
         if sum_bits == STALE_NAN_BITS {

@@ -3,7 +3,8 @@
 use super::bits::BitReader;
 use crate::ChunkError;
 
-/// Appends the samples of a chunk, in time order: milliseconds and the exact bits of the value.
+/// Appends the samples of a chunk to `out`, in time order. Each is a timestamp in milliseconds and the exact bits of a
+/// value.
 pub fn decode(data: &[u8], out: &mut Vec<(i64, u64)>) -> Result<(), ChunkError> {
     let mut bits = BitReader::new(data);
     let count = bits.read(16)?;

@@ -4,7 +4,7 @@
 #[derive(Default)]
 pub(super) struct BitWriter {
     pub(super) bytes: Vec<u8>,
-    /// Unused bits of the last byte.
+    /// The number of unused bits in the last byte.
     free: u32,
 }
 
@@ -40,7 +40,8 @@ impl BitWriter {
         self.write(value, 8);
     }
 
-    /// Writes a number as in `tsdb/chunkenc/varbit.go`: a one for each smaller size, then a zero, and then the number.
+    /// Writes a number as in `tsdb/chunkenc/varbit.go`: a 1 bit for each size that is too small, then a 0 bit unless
+    /// the size is 64 bits, and then the number.
     pub(super) fn varbit_int(&mut self, value: i64) {
         let fits = |size: u32| size > 0 && (-((1 << (size - 1)) - 1)..=1 << (size - 1)).contains(&value);
         self.varbit(value as u64, |size| value == 0 || fits(size));
@@ -67,13 +68,13 @@ impl BitWriter {
 #[derive(Default)]
 pub(super) struct ValueWriter {
     bits: u64,
-    /// The numbers of leading and trailing zeros that were last written. They aren't written again as long as the
-    /// changed bits lie between them.
+    /// The numbers of leading and trailing zeros that were last written. These numbers aren't written again as long as
+    /// later XORs have at least as many zeros on both sides.
     window: Option<(u32, u32)>,
 }
 
 impl ValueWriter {
-    /// Writes the first value, all bits of it.
+    /// Writes all 64 bits of the first value.
     pub(super) fn first(&mut self, out: &mut BitWriter, bits: u64) {
         out.write(bits, 64);
         self.bits = bits;

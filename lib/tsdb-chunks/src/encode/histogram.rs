@@ -6,13 +6,14 @@ use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 
 use super::bits::{BitWriter, ValueWriter};
 
-/// The most samples in a chunk.
+/// The maximum number of samples in a chunk.
 const SAMPLES_PER_CHUNK: usize = 120;
 /// The size at which a chunk gets no more samples, in bytes before compression.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// Returns how many of the histograms, from the first one on, fit into one chunk. Readers assume that all histograms of
-/// a chunk have the same buckets and no counter reset between them.
+/// Returns how many of the histograms, from the first one on, fit into one chunk. Besides the limits on samples and
+/// bytes, a change of the buckets or a counter reset ends a chunk, because readers assume that neither happens within a
+/// chunk.
 pub fn chunk_length<'a>(mut histograms: impl Iterator<Item = &'a Arc<Histogram>>) -> usize {
     let Some(mut last) = histograms.next() else {
         return 0;

@@ -2,7 +2,7 @@
 
 use super::bits::{BitWriter, ValueWriter};
 
-/// The most samples in a chunk, as in Prometheus.
+/// The maximum number of samples in a chunk, as in Prometheus.
 pub const SAMPLES_PER_CHUNK: usize = 120;
 
 /// Encodes samples as a chunk. They must be in ascending order of time, and there may be at most 65,535.
