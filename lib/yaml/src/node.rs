@@ -22,7 +22,8 @@ pub struct Node {
     pub column: u64,
     /// The value.
     pub value: Value,
-    /// A number or boolean as it was written, so that version `1.10` doesn't become 1.1.
+    /// The original spelling of a number or a boolean, if it differs from the canonical form. It is kept so that
+    /// version `1.10` doesn't become 1.1.
     written: Option<String>,
     /// The byte range of the node in the text.
     bytes: Range<usize>,
@@ -65,7 +66,8 @@ impl Key {
 }
 
 impl Node {
-    /// Reads a file of one document. An empty file is [`Value::Null`], and empty documents don't count.
+    /// Parses a file that has one document. An empty file gives [`Value::Null`]. Empty documents are ignored, and a
+    /// second document that isn't empty is an error.
     pub fn parse(text: &str) -> Result<Node, SyntaxError> {
         let mut documents = Node::parse_all(text)?.into_iter();
         match (documents.next(), documents.next()) {
@@ -81,7 +83,8 @@ impl Node {
         }
     }
 
-    /// Reads all documents of a file that aren't empty. Lines count from the beginning of the file.
+    /// Parses all documents of a file, and returns those that aren't empty. Line numbers are counted from the beginning
+    /// of the file. Fails if the file is larger than `MAX_FILE_BYTES`.
     pub fn parse_all(text: &str) -> Result<Vec<Node>, SyntaxError> {
         Node::parse_all_within(text, MAX_FILE_BYTES)
     }
@@ -186,13 +189,13 @@ fn as_written(mut options: serde_saphyr::Options) -> serde_saphyr::Options {
 }
 
 /// Returns the line at which earlier releases would fail to parse the text, or `None` if they can parse it. Those
-/// releases have the parser limits that are set here, and don't repair texts.
+/// releases have the parser limits that this function sets, and don't repair texts.
 pub fn line_beyond_defaults(text: &str) -> Option<u64> {
     let options = as_written(serde_saphyr::options! {
         with_snippet: false,
         // Earlier releases require indentation for the continuation lines of a quoted text, but not for lines within
-        // brackets. This option requires both, so it is set only if the document has a quoted text that spans several
-        // lines.
+        // brackets. This option requires indentation in both cases, so it is set only if the document has a quoted text
+        // that spans several lines.
         strict_indentation: repair::has_multiline_quotes(text),
         budget: serde_saphyr::budget! { max_nodes: 250_000, max_buffered_comment_events: 32 },
     });

@@ -14,14 +14,15 @@ use serde_saphyr::granit_parser::{
     ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle,
 };
 
-/// The maximum number of bytes that are parsed in total. It needs a limit because the whole text is parsed again after
-/// each repair.
+/// The maximum number of bytes that are parsed in total. The limit is needed because the whole text is parsed again
+/// after each repair.
 const MAX_READ_BYTES: usize = 16 << 20;
 /// The cap on the indentation that is assumed for the text's deepest line. It bounds the spaces that one repair
 /// inserts.
 const MAX_INDENT: usize = 256;
 
-/// Returns the repaired text. Returns `None` if it needs no repair, needs too many, or has another syntax error.
+/// Returns the repaired text. Returns `None` if the text needs no repair, needs too many repairs, or has a syntax error
+/// that can't be repaired.
 pub(crate) fn repaired(text: &str) -> Option<String> {
     let indent = |line: &str| line.len() - line.trim_start_matches([' ', '-', '?', ':']).len();
     let deepest = text.lines().map(indent).max()?.min(MAX_INDENT);

@@ -63,7 +63,8 @@ fn is_nested(node: &Node) -> bool {
     }
 }
 
-/// Formats a scalar: unquoted if that reads back the same, and otherwise quoted, with escapes that YAML and JSON share.
+/// Formats a scalar. A simple text that can't be mistaken for another type is written without quotes. Any other text is
+/// quoted, with escapes that YAML and JSON share.
 pub fn scalar(text: &str) -> String {
     let is_plain = text.starts_with(|c: char| c.is_ascii_alphabetic())
         && text

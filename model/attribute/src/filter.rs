@@ -95,7 +95,7 @@ impl Comparison {
 pub enum Test {
     /// Any value passes.
     Exists,
-    /// The value is on the left of the comparison.
+    /// The value passes if the comparison holds between it, on the left, and the given value, on the right.
     Compare(Comparison, Value),
     /// The value is a string that the expression matches as a whole.
     Matches(GoRegex),
@@ -135,7 +135,7 @@ impl Test {
 /// A condition on a record whose fields are named by `F`.
 #[derive(Debug, Clone)]
 pub enum Filter<F> {
-    /// All of these hold. Every record matches the empty list.
+    /// All of these conditions hold. Every record matches if the list is empty.
     All(Vec<Filter<F>>),
     /// At least one of these conditions holds.
     Any(Vec<Filter<F>>),

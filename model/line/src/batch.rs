@@ -13,9 +13,11 @@ pub enum LineField {
     Text,
     /// A label of the stream.
     Label(Text),
-    /// The line's structured metadata of this name. If the line has none, the stream's metadata of this name is used.
+    /// The line's structured metadata of this name. If the line has no metadata of this name, the stream's metadata of
+    /// this name is used.
     Metadata(Text),
-    /// The value of any label, and of any structured metadata of the line or of its stream. A deletion can't test it.
+    /// Every value of a label, or of structured metadata of the line or its stream. A test passes if any of these
+    /// values passes. A deletion can't test this field.
     AnyValue,
 }
 
@@ -23,7 +25,8 @@ pub enum LineField {
 /// [`quorate_attribute::Test::Contains`] on the text.
 pub type LineFilter = Filter<LineField>;
 
-/// Whether a line passes a filter. This defines what the store's columns and index must agree with.
+/// Whether a line passes a filter. This function defines the meaning of a filter, and the store's columns and index
+/// must agree with it.
 pub fn matches(filter: &LineFilter, line: &Line) -> bool {
     match filter {
         Filter::All(filters) => filters.iter().all(|filter| matches(filter, line)),
@@ -93,7 +96,7 @@ fn range(ends: &[usize], row: usize) -> std::ops::Range<usize> {
 }
 
 impl LineBatch {
-    /// The text of a line; empty if texts were not read.
+    /// Returns the text of a line, or an empty text if the texts were not read.
     #[inline]
     pub fn text(&self, row: usize) -> &str {
         &self.texts[range(&self.text_ends, row)]

@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The label that every stream has.
 pub const SERVICE_NAME: &str = "service_name";
-/// The structured metadata that has the level of a line.
+/// The name of the structured metadata that holds a line's level.
 pub const DETECTED_LEVEL: &str = "detected_level";
 /// The suffix that a query appends to the name of metadata or of a parsed label, if the stream already has a label of
 /// that name.
@@ -19,7 +19,8 @@ const LABEL_BYTES: usize = size_of::<Label>() + 64;
 /// A name and a value.
 pub type Label = (Text, Text);
 
-/// The labels of a stream, and structured metadata that many of its lines share, such as that of OTLP's resource.
+/// The labels of a stream, and the structured metadata that many of its lines share, such as the attributes of an OTLP
+/// resource.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct LineStream {
     labels: Vec<Label>,

@@ -1,4 +1,5 @@
-//! Reads `key=value key="a value"` in place, and continues after a malformed pair.
+//! Parses logfmt, as in `key=value key="a value"`, without copying the line. Parsing can continue after a malformed
+//! pair.
 
 use crate::quoted;
 
@@ -59,7 +60,8 @@ impl<'a> Pairs<'a> {
         error
     }
 
-    /// Returns the next key and its value. A value with escapes is decoded into `buffer`.
+    /// Returns the next key and its value, or `None` at the end of the line. A value with escapes is decoded into
+    /// `buffer`.
     pub fn read<'b>(&mut self, buffer: &'b mut Vec<u8>) -> Result<Option<(&'a str, &'b str)>, LogfmtError>
     where
         'a: 'b,

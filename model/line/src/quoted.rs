@@ -29,7 +29,8 @@ pub fn run<const N: usize>(text: &[u8], ends: [u8; N], below: u8) -> usize {
             .count()
 }
 
-/// Splits `text`, which begins after an opening `quote`, at the closing quote. Returns the content and the rest.
+/// Splits `text`, which begins after an opening `quote`, at the closing quote. Returns the content and the rest, or
+/// `None` if there is no closing quote.
 #[inline]
 pub fn split(text: &[u8], quote: u8) -> Option<(&[u8], &[u8])> {
     let mut at = 0;
@@ -95,8 +96,8 @@ pub fn strictly_unescaped<'a>(content: &'a str, buffer: &'a mut Vec<u8>) -> Opti
     with_escapes(content, b"\"\\/bfnrtu", buffer)
 }
 
-/// Like `strictly_unescaped`, but accepts the escapes that begin with one of `letters`. None of these escapes may stand
-/// for a single byte above ASCII.
+/// Like `strictly_unescaped`, but accepts the escapes that begin with one of `letters`. `letters` must not allow an
+/// escape that stands for a single non-ASCII byte, because the result has to be UTF-8.
 #[inline]
 pub(crate) fn with_escapes<'a>(content: &'a str, letters: &[u8], buffer: &'a mut Vec<u8>) -> Option<&'a str> {
     let strict = |after: &'a [u8], out: &mut Vec<u8>| {
@@ -110,8 +111,8 @@ pub(crate) fn with_escapes<'a>(content: &'a str, letters: &[u8], buffer: &'a mut
     }
 }
 
-/// Decodes the escape at the start of `text`, which follows a backslash, and appends it to `out`. Returns the rest of
-/// `text`. An unpaired surrogate becomes U+FFFD.
+/// Decodes the escape at the start of `text`, which follows a backslash, and appends the result to `out`. Returns the
+/// rest of `text`, or `None` if the escape is invalid. An unpaired surrogate becomes U+FFFD.
 fn escape<'a>(text: &'a [u8], out: &mut Vec<u8>) -> Option<&'a [u8]> {
     match text {
         [same @ (b'"' | b'\'' | b'/'), rest @ ..] => {

@@ -7,8 +7,9 @@ use crate::histogram::Histogram;
 
 /// Timestamps (Unix milliseconds) and values of one series, in strictly increasing time order.
 ///
-/// The first two vectors always have the same length. Values keep their exact bits, stale markers included. Most series
-/// have few histogram samples or none, so these are kept in a separate list, which costs a series without them nothing.
+/// `timestamps` and `values` always have the same length. Values keep their exact bits, stale markers included. Most
+/// series have few histogram samples or none. So histograms are kept in a separate list, which costs nothing for a
+/// series without them.
 #[derive(Clone, Debug, Default)]
 pub struct SampleColumns {
     /// Unix milliseconds, strictly increasing.
@@ -16,7 +17,7 @@ pub struct SampleColumns {
     /// The value of each sample, at the same index as its timestamp. For a histogram this is its sum, so that stale
     /// markers of floats and of histograms can both be recognized by their bits.
     pub values: Vec<f64>,
-    /// The samples that are histograms, each with its index in the columns, ascending.
+    /// The samples that are histograms, each with its index in the columns, in ascending order of index.
     pub histograms: Vec<(usize, Arc<Histogram>)>,
     /// The histogram that precedes these samples, if it was available. It is needed to tell whether the first histogram
     /// in the columns is a counter reset.
@@ -66,7 +67,7 @@ impl SampleColumns {
 
     /// Prepares the counter reset hints for a query. Each histogram's hint is recomputed from the sample before it,
     /// with [`Histogram::stored_hint`]. The sender's hint is not trusted, because earlier samples may have been added
-    /// or deleted since.
+    /// or deleted since the histogram was sent.
     pub fn settle_hints(&mut self) {
         let mut next = 0;
         let mut previous = self.lead.take();
@@ -133,7 +134,8 @@ impl SampleColumns {
         };
         let time_before = self.timestamps[index - 1];
         let time = self.timestamps[index];
-        // OpenTelemetry marks an unknown start by the sample's own timestamp.
+        // The start is unknown if it is 0 or isn't before the sample. OpenTelemetry marks an unknown start by setting
+        // it to the sample's own timestamp.
         if start == 0 || start >= time {
             return false;
         }
@@ -161,7 +163,7 @@ impl SampleColumns {
         two.try_into().ok()
     }
 
-    /// Sorts by time, keeping samples of the same time in their order. `starts` is not reordered.
+    /// Sorts the samples by time. Samples with the same time keep their order. `starts` is not reordered.
     pub fn put_in_order(&mut self) {
         if self.timestamps.windows(2).all(|two| two[0] < two[1]) {
             return;
@@ -193,7 +195,7 @@ impl SampleColumns {
         self.timestamps.is_empty()
     }
 
-    /// The samples in time order, histograms as their sums.
+    /// Returns the samples in time order. A histogram is represented by its sum.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (i64, f64)> + '_ {
         self.timestamps.iter().copied().zip(self.values.iter().copied())
     }

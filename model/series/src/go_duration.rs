@@ -27,7 +27,7 @@ pub fn split_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|next| !belongs(next)).unwrap_or(text.len()))
 }
 
-/// Reads a duration in nanoseconds. `with_days` adds the units `d`, `w` and `y`, which Go lacks.
+/// Parses a duration, and returns it in nanoseconds. `with_days` adds the units `d`, `w` and `y`, which Go lacks.
 pub fn parse_ns(text: &str, with_days: bool) -> Result<i64, DurationError> {
     let invalid = || DurationError::Invalid(text.to_owned());
     let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);

@@ -89,7 +89,8 @@ impl Labels {
         Ok(Self(Arc::from(bytes)))
     }
 
-    /// Creates a set by concatenating the canonical bytes of single labels, which must be in order.
+    /// Creates a set by concatenating the canonical bytes of single labels. The labels must be sorted by name, which
+    /// isn't checked.
     pub fn from_pieces<'p>(pieces: impl Iterator<Item = &'p [u8]>) -> Self {
         let mut bytes: SmallVec<u8, 512> = SmallVec::new();
         for piece in pieces {
@@ -98,7 +99,7 @@ impl Labels {
         Self(Arc::from(&bytes[..]))
     }
 
-    /// The labels whose names `keep` accepts. Names are UTF-8.
+    /// Returns the set of the labels whose names `keep` accepts. `keep` gets each name as UTF-8 bytes.
     pub fn filter(&self, keep: impl Fn(&[u8]) -> bool) -> Self {
         if canonical_pairs(&self.0).all(|pair| keep(pair.name)) {
             return self.clone();
@@ -287,7 +288,7 @@ impl Default for Labels {
 }
 
 impl fmt::Display for Labels {
-    /// `{name="value", …}`, with quotes, backslashes and control characters escaped.
+    /// Writes `{name="value", …}`, with quotes, backslashes and control characters in values escaped.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
         for (index, (name, value)) in self.iter().enumerate() {
@@ -309,7 +310,7 @@ impl fmt::Debug for Labels {
 /// Edits a copy of a label set.
 #[derive(Clone, Debug, Default)]
 pub struct LabelsBuilder {
-    /// Sorted by name, without empty values.
+    /// The labels, sorted by name. None has an empty value.
     pairs: Vec<(String, String)>,
 }
 

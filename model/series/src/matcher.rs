@@ -155,8 +155,8 @@ impl Matcher {
         }
     }
 
-    /// Returns the possible prefixes of the values that the positive form accepts. Returns `None` unless there are at
-    /// least two and fewer than `max`.
+    /// Returns prefixes such that every value that the positive form of this matcher accepts begins with one of them.
+    /// Returns `None` unless there are at least two prefixes and fewer than `max`.
     pub fn positive_starts(&self, max: usize) -> Option<impl Iterator<Item = Start<'_>>> {
         self.regex.as_ref().and_then(|regex| regex.starts(max))
     }

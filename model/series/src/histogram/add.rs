@@ -227,8 +227,9 @@ impl Histogram {
         }
     }
 
-    /// Adds another histogram. The result has the coarser of the two schemas and the wider of the two zero buckets.
-    /// With custom buckets, it has the bounds that both have. On an error, this histogram is unchanged.
+    /// Adds another histogram. The result has the coarser of the two schemas, and a zero bucket that is at least as
+    /// wide as both. With custom buckets, the result keeps only the bounds that both histograms have. On an error, this
+    /// histogram is unchanged.
     pub fn add(&mut self, other: &Histogram) -> Result<Reconciled, IncompatibleSchemas> {
         self.add_signed(other, 1.0)
     }
@@ -307,7 +308,8 @@ impl Histogram {
     }
 
     /// Whether both histograms hold the same counts in the same buckets, bit by bit. Counter reset hints are ignored.
-    /// PromQL's `==` and `changes` use this comparison. Both histograms must be compact.
+    /// PromQL's `==` and `changes` use this comparison. Both histograms must be compact, which means that they have no
+    /// empty buckets.
     pub fn same_counts(&self, other: &Histogram) -> bool {
         let same = |a: f64, b: f64| a.to_bits() == b.to_bits();
         let all_same =

@@ -3,7 +3,7 @@
 use super::CUSTOM_SCHEMA;
 
 /// Returns the inclusive upper bound of the exponential bucket `index`. Index 0 is the bucket that ends at 1. For a
-/// negative bucket, the result is the negated lower bound.
+/// bucket of negative values, negating the result gives the bucket's lower bound.
 pub fn exponential_bound(index: i64, schema: i32) -> f64 {
     if schema < 0 {
         let exponent = index.saturating_mul(1 << -schema.max(-30));

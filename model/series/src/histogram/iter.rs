@@ -1,4 +1,4 @@
-//! Walks over buckets.
+//! Iterators over the buckets of a histogram.
 
 use super::bounds::bound;
 use super::side::{forward, reverse};
@@ -31,13 +31,13 @@ impl Histogram {
         }
     }
 
-    /// The positive buckets, or the custom ones, ascending.
+    /// Returns the positive buckets, or the custom buckets, by ascending bounds.
     pub fn positive(&self) -> impl Iterator<Item = Bucket> + '_ {
         forward(&self.positive_spans, &self.positive_buckets)
             .map(|(index, count)| self.positive_bucket(index, count))
     }
 
-    /// The positive buckets, or the custom ones, descending.
+    /// Returns the positive buckets, or the custom buckets, by descending bounds.
     pub fn positive_descending(&self) -> impl Iterator<Item = Bucket> + '_ {
         reverse(&self.positive_spans, &self.positive_buckets)
             .map(|(index, count)| self.positive_bucket(index, count))

@@ -1,10 +1,11 @@
 //! Native histograms: samples that hold a whole distribution.
 //!
 //! A histogram has either exponential or custom buckets. The resolution of exponential buckets is called the *schema*.
-//! They are mirrored for negative numbers, with a zero bucket in between. Custom buckets lie between explicit bounds.
-//! Only runs of populated buckets, called *spans*, are stored.
+//! Exponential buckets are mirrored for negative numbers, with a zero bucket in between. Custom buckets lie between
+//! explicit bounds. Only runs of populated buckets, called *spans*, are stored.
 //!
-//! Operations give the same results as in Prometheus. As far as its source code shows, they are equal bit for bit.
+//! Operations give the same results as in Prometheus. Judging by Prometheus's source code, the results are equal bit
+//! for bit.
 
 mod add;
 mod bounds;
@@ -35,11 +36,11 @@ pub const MIN_SCHEMA: i32 = -4;
 
 /// The finest exponential schema.
 pub const MAX_SCHEMA: i32 = 8;
-/// The finest schema that is reserved for exponential buckets. Schemas above [`MAX_SCHEMA`] are reduced to
-/// `MAX_SCHEMA`.
+/// The finest schema that is reserved for exponential buckets. A histogram whose schema is above [`MAX_SCHEMA`] but not
+/// above this one is reduced to `MAX_SCHEMA`.
 pub const FINEST_SCHEMA: i32 = 52;
 
-/// What is known of a counter reset between a histogram and the one before it in its series.
+/// What is known about a counter reset between a histogram and the previous histogram of its series.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Hash)]
 pub enum CounterResetHint {
     /// Nothing is known, so the two histograms have to be compared.

@@ -75,8 +75,10 @@ impl Histogram {
 
     /// Returns the hint of a sample that is read back from storage, as Prometheus's chunks would give it.
     ///
-    /// A gauge stays a gauge. If the sample can be the result of adding observations to `previous`, the hint says that
-    /// there was no reset. For any other sample the hint is unknown, because samples in between may have been lost.
+    /// A gauge stays a gauge. The hint says that there was no reset if the sample has the schema, zero threshold and
+    /// custom bounds of `previous`, can be the result of adding observations to it, and isn't marked as a reset.
+    /// Neither sample may be a stale marker, and `previous` may not be a gauge. For any other sample the hint is
+    /// unknown, because samples in between may have been lost.
     ///
     /// `previous` is the sample just before this one in its series. It is `None` if there is no such sample, or if that
     /// sample is a float.

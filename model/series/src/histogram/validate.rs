@@ -91,10 +91,10 @@ pub enum HistogramError {
         /// The total length of the spans.
         length: u64,
     },
-    /// A histogram with custom buckets has a zero count, although it can't have a zero bucket.
+    /// A histogram with custom buckets has a `zero_count` other than 0, although it can't have a zero bucket.
     #[error("custom buckets: must have zero count of 0")]
     CustomZeroCount,
-    /// A histogram with custom buckets has a zero threshold, although it can't have a zero bucket.
+    /// A histogram with custom buckets has a `zero_threshold` other than 0, although it can't have a zero bucket.
     #[error("custom buckets: must have zero threshold of 0")]
     CustomZeroThreshold,
     /// A histogram with custom buckets has negative spans, although it can only have a positive side.
@@ -106,7 +106,7 @@ pub enum HistogramError {
     /// A histogram with exponential buckets also has custom bounds.
     #[error("histogram with exponential schema must not have custom bounds")]
     ExponentialCustomBounds,
-    /// The counts of an integer histogram don't add up.
+    /// The buckets of an integer histogram don't add up to its total count.
     #[error(
         "{found} observations found in buckets, but the Count field is {count}: histogram's observation count should \
          equal the number of observations found in the buckets (in absence of NaN)"
@@ -117,7 +117,7 @@ pub enum HistogramError {
         /// The total count that the histogram states.
         count: f64,
     },
-    /// The counts of an integer histogram don't add up.
+    /// The buckets of an integer histogram whose sum is NaN add up to more than its total count.
     #[error(
         "{found} observations found in buckets, but the Count field is {count}: histogram's observation count should \
          be at least the number of observations found in the buckets"
@@ -150,8 +150,8 @@ impl Histogram {
         Ok(())
     }
 
-    /// Validates a histogram whose counts are integers. The buckets must add up to the total count. If the sum is NaN,
-    /// they may add up to less, because an observation of NaN is in no bucket.
+    /// Validates a histogram whose counts are integers. The buckets must add up to the total count. If the field `sum`
+    /// is NaN, they may add up to less, because an observation of NaN is in no bucket.
     pub fn validate_integer(&self) -> Result<(), HistogramError> {
         self.validate()?;
         let buckets = self.negative_buckets.iter().chain(&self.positive_buckets);
@@ -167,7 +167,7 @@ impl Histogram {
         Ok(())
     }
 
-    /// Checks the schema, the spans and the bounds. All operations rely on these being valid.
+    /// Checks the schema, the zero threshold, the spans and the bounds. All operations rely on these being valid.
     pub fn check_layout(&self) -> Result<(), HistogramError> {
         if self.zero_threshold.is_nan() || self.zero_threshold < 0.0 {
             return Err(HistogramError::ZeroThreshold(self.zero_threshold));
