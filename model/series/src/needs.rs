@@ -1,6 +1,6 @@
 //! What a reader needs of the series that it selects.
 
-/// What is needed of the series that match. The default is everything.
+/// The data that a reader needs from the matching series. By default, it needs all data.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Needs<'a> {
     /// The reader uses only the newest sample of each series in the window, so the others may be left out.

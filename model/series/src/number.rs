@@ -9,8 +9,8 @@ fn push_integer(out: &mut String, value: u64) {
     out.push_str(itoa::Buffer::new().format(value));
 }
 
-/// Appends a sample's value as it appears in vectors and matrices. It has the shortest digits that read back the same,
-/// and uses an exponent if the magnitude is below 1e-6 or at least 1e21.
+/// Appends a sample's value as it appears in vectors and matrices. The text has the fewest digits that parse back to
+/// the same value. It uses an exponent if the magnitude is below 1e-6 (except for 0) or at least 1e21.
 pub fn push_value(out: &mut String, value: f64) {
     let magnitude = value.abs();
     if magnitude != 0.0 && magnitude.is_finite() && !(1e-6..1e21).contains(&magnitude) {
@@ -20,8 +20,8 @@ pub fn push_value(out: &mut String, value: f64) {
     }
 }
 
-/// Appends a scalar's value, like Go's `FormatFloat(v, 'f', -1, 64)`. It has the shortest digits that read back the
-/// same, and never an exponent.
+/// Appends a scalar's value, like Go's `FormatFloat(v, 'f', -1, 64)`. The text has the fewest digits that parse back to
+/// the same value, and never an exponent.
 pub fn push_decimal(out: &mut String, value: f64) {
     if value.is_nan() {
         return out.push_str("NaN");
@@ -46,15 +46,16 @@ pub fn push_decimal(out: &mut String, value: f64) {
     }
 }
 
-/// A float as Go's `FormatFloat(v, 'f', -1, 64)`: the shortest digits that read back the same, never with an exponent.
+/// Formats a float like Go's `FormatFloat(v, 'f', -1, 64)`: with the fewest digits that parse back to the same value,
+/// and never with an exponent.
 pub fn format_decimal(value: f64) -> String {
     let mut text = String::new();
     push_decimal(&mut text, value);
     text
 }
 
-/// Formats a float like Go's `%v`. It has the shortest digits that read back the same, and uses an exponent if the
-/// magnitude is below 1e-4 or at least 1e+06.
+/// Formats a float like Go's `%v`. The text has the fewest digits that parse back to the same value. It uses an
+/// exponent if the magnitude is below 1e-4 (except for 0) or at least 1e+06.
 pub fn format_number(value: f64) -> String {
     if let Some(text) = non_finite(value) {
         return text.to_owned();
@@ -67,7 +68,7 @@ pub fn format_number(value: f64) -> String {
     text
 }
 
-/// The text of NaN or an infinity, which Go writes alike in all formats.
+/// Returns the text of NaN or an infinity, which is the same in all of Go's formats. Returns `None` for a finite value.
 pub fn non_finite(value: f64) -> Option<&'static str> {
     match value {
         _ if value.is_nan() => Some("NaN"),
@@ -101,7 +102,7 @@ pub fn push_timestamp(out: &mut String, timestamp_ms: i64) {
     }
 }
 
-/// A scalar's or string's timestamp, which Prometheus writes as a JSON float: no trailing zeros.
+/// Appends the timestamp of a scalar or a string. Prometheus writes it as a JSON float, so it has no trailing zeros.
 pub fn push_float_timestamp(out: &mut String, timestamp_ms: i64) {
     let before = out.len();
     push_timestamp(out, timestamp_ms);

@@ -85,7 +85,8 @@ pub fn read_escape(text: &[u8], delimiter: u8, value: &mut Vec<u8>) -> Result<us
         ('u' | 'U', Some(character)) => {
             value.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
         }
-        // The cast loses nothing, because `code` was checked against `highest`, which is a byte for these escapes.
+        // The cast loses nothing, because `code` was checked against `highest`, which is 255 for octal and `\x`
+        // escapes.
         _ => value.push(code as u8),
     }
     Ok(prefix + digits)

@@ -1,10 +1,10 @@
 //! Unsigned LEB128 integers, which the stored formats use as length prefixes. The module also has a reader for
 //! untrusted bytes, which returns `None` instead of reading past the end.
 
-/// The most bytes an encoded `u64` takes.
+/// The maximum length of an encoded `u64`, in bytes.
 pub const MAX_LEN: usize = 10;
 
-/// Appends `value`, seven bits a byte, low bits first.
+/// Appends `value` with seven bits per byte, low bits first.
 #[inline]
 pub fn put_u64(out: &mut Vec<u8>, mut value: u64) {
     while value >= 0x80 {
@@ -20,7 +20,7 @@ pub fn put_i64(out: &mut Vec<u8>, value: i64) {
     put_u64(out, zigzag(value));
 }
 
-/// Small magnitudes of either sign become small numbers.
+/// Maps a signed value to an unsigned one, so that small magnitudes of either sign become small numbers.
 #[inline]
 pub fn zigzag(value: i64) -> u64 {
     ((value << 1) ^ (value >> 63)) as u64
@@ -64,7 +64,7 @@ impl<'a> Reader<'a> {
         self.bytes.len() - self.at
     }
 
-    /// Whether all was read.
+    /// Whether all bytes have been read.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.at == self.bytes.len()

@@ -44,7 +44,7 @@ impl Scope {
         }
     }
 
-    /// Whether `holds` is true of any list of attributes that the span has in this scope.
+    /// Returns whether `holds` returns true for any of the span's attribute lists in this scope.
     pub fn any_list<'a>(self, span: &'a Span, mut holds: impl FnMut(&'a [Attribute]) -> bool) -> bool {
         match self {
             Scope::Resource => holds(&span.stream.resource),
@@ -56,7 +56,7 @@ impl Scope {
     }
 }
 
-/// A property of a span. Properties of events and links can have several values, and so can arrays.
+/// A property of a span. A property can have several values if it belongs to events or links, or if it is an array.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Field {
     /// The name of the operation.

@@ -5,9 +5,9 @@ use std::collections::{HashMap, HashSet};
 use crate::ids::SpanId;
 use crate::span::{Kind, Span};
 
-/// If a server span has the same id as a client span, makes it a child of that client span. The server span gets the
-/// lowest unused id, and becomes the parent of the spans whose parent was the shared id. Jaeger and Tempo do the same
-/// before they show a trace.
+/// If a server span has the same id as a client span, makes the server span a child of that client span. The server
+/// span gets the lowest unused id, and becomes the parent of the spans whose parent was the shared id. Jaeger and Tempo
+/// do the same before they show a trace.
 pub fn separate_shared_ids(trace: &mut [Span]) {
     let clients = trace.iter().filter(|span| span.kind == Kind::Client);
     let clients: HashSet<SpanId> = clients.map(|span| span.span_id).collect();
@@ -37,7 +37,8 @@ mod tests {
     use super::Kind::{Client, Internal, Server};
     use super::*;
 
-    /// Runs `separate_shared_ids` on spans that are given as their kind, their id, and their parent's id or 0.
+    /// Runs `separate_shared_ids` on spans that are given as (kind, id, parent id). A parent id of 0 means no parent.
+    /// Returns each span's resulting id and parent id.
     fn separated<const N: usize>(spans: [(Kind, u64, u64); N]) -> [(u64, u64); N] {
         let mut spans = spans.map(|(kind, id, parent)| Span {
             kind,

@@ -19,7 +19,7 @@ macro_rules! numbered {
             /// All values, in the order of their numbers.
             pub const ALL: &'static [$name] = &[$($name::$variant),+];
 
-            /// The value with this number in OTLP. `as u8` gives the number.
+            /// Returns the value that has this number in OTLP. To convert a value to its number, use `as u8`.
             pub fn from_number(number: u64) -> Option<$name> {
                 $name::ALL.get(usize::try_from(number).ok()?).copied()
             }
@@ -151,7 +151,8 @@ impl Span {
         self.start_ns.saturating_add(self.duration_ns)
     }
 
-    /// Estimates the bytes that the span takes without its stream, if it shares no memory with others.
+    /// Estimates the memory that the span takes, in bytes. The estimate excludes `stream`, and assumes that the span
+    /// shares no other memory with other spans.
     pub fn memory_bytes(&self) -> usize {
         let event = |one: &Event| size_of::<Event>() + text_bytes(&one.name) + list_bytes(&one.attributes);
         let link =

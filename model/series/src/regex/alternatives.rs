@@ -10,13 +10,14 @@ use smallvec::SmallVec;
 
 use super::list::{ANY, CLASS, Item, List};
 
-/// The most steps that matching a text may take. An expression that could take more is compiled to an automaton.
+/// The maximum number of steps that matching a text may take. An expression that could take more is compiled to an
+/// automaton.
 const STEPS_MAX: usize = 4096;
 /// Like `STEPS_MAX`, but for sequences that may begin anywhere in the text. The limit applies to each starting
 /// position.
 const STEPS_FROM_ANYWHERE_MAX: usize = 512;
-/// The maximum number of characters in a *narrow* class. Such a class usually holds the upper and lower case of one
-/// letter.
+/// The maximum number of characters in a *narrow* class. A narrow class also must not overlap a different class of at
+/// most this size. It usually holds the upper and lower case of one letter.
 const NARROW_MAX: u32 = 4;
 
 /// Sorted sequences of characters and classes.
@@ -151,7 +152,7 @@ impl Alternatives {
         }
     }
 
-    /// Whether the one remaining candidate matches the rest of the text.
+    /// Returns whether the only remaining candidate matches the rest of the text.
     fn is_rest(&self, text: &str, candidates: Candidates) -> bool {
         let mut sequence = &self.sequence(candidates.first)[candidates.depth..];
         let mut at = candidates.at;
@@ -211,12 +212,12 @@ impl Alternatives {
         }
     }
 
-    /// Returns the prefixes that matching texts begin with, usually without duplicates. Returns `None` if a match may
-    /// begin with anything.
+    /// Returns the prefixes that matching texts begin with, usually without duplicates. Returns `None` if the sequences
+    /// may begin anywhere in the text.
     pub(super) fn starts(&self) -> Option<impl Iterator<Item = Start<'_>>> {
         let mut covered: Option<&str> = None;
-        // Iterate backwards. A sequence with a class sorts after all sequences that its literal prefix covers, so it is
-        // seen first and those can be skipped.
+        // A sequence with a class sorts after the sequences that extend its literal prefix. Iterating backwards yields
+        // that shorter prefix first, so the longer prefixes can be skipped.
         let starts = (0..self.len()).rev().filter_map(move |at| {
             let text = start_of(self.sequence(at));
             if covered.is_some_and(|covered| text.starts_with(covered)) {
@@ -268,7 +269,8 @@ fn has(class: &ClassUnicode, character: char) -> bool {
     after > 0 && character <= ranges[after - 1].end()
 }
 
-/// Returns the first index in `first..end` for which `before` is false. It must be false for all later indexes too.
+/// Returns the first index in `first..end` for which `before` is false, or `end` if there is none. `before` must be
+/// false for all later indexes too.
 fn partition(mut first: usize, mut end: usize, before: impl Fn(usize) -> bool) -> usize {
     while first < end {
         let middle = first.midpoint(end);
@@ -295,8 +297,8 @@ struct Steps {
 #[derive(Default)]
 struct Fork {
     depth: usize,
-    /// The number of steps in the worst branch that begins with a literal character. `narrow` has that of the worst
-    /// branch that begins with a narrow class, and `wide` has the sum of all other branches.
+    /// The number of steps in the worst branch that begins with a literal character. `narrow` is the same for branches
+    /// that begin with a narrow class. `wide` is the sum of the steps of all other branches.
     character: usize,
     narrow: usize,
     wide: usize,

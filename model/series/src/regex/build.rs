@@ -6,7 +6,7 @@ use regex_syntax::hir::{Capture, Class, ClassBytes, ClassBytesRange, ClassUnicod
 #[derive(Clone, Copy)]
 pub(super) struct Count {
     pub(super) min: u32,
-    /// The most repetitions, or `None` if there is no limit.
+    /// The maximum number of repetitions, or `None` if there is no limit.
     pub(super) max: Option<u32>,
     pub(super) greedy: bool,
 }

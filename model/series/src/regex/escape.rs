@@ -11,7 +11,7 @@ pub(super) fn class_char<'p>(text: &'p str, class: &'p str) -> Result<(char, &'p
     }
 }
 
-/// An escaped character at the start of `text`.
+/// Parses the escaped character at the start of `text`. Returns the character and the remaining text.
 pub(super) fn escape(text: &str) -> Result<(char, &str), GoRegexError> {
     let mut chars = text[1..].chars();
     let Some(c) = chars.next() else {
@@ -34,7 +34,8 @@ pub(super) fn escape(text: &str) -> Result<(char, &str), GoRegexError> {
     Ok((plain, after))
 }
 
-/// `\0`, `\01`, `\123`: up to three octal digits. One digit other than 0 would be a back reference.
+/// Parses an escape of up to three octal digits, such as `\0`, `\01` or `\123`. Returns `None` for a single digit other
+/// than 0, which would be a back reference.
 fn octal_escape(first: char, after: &str) -> Option<(char, &str)> {
     let is_octal = |b: &&u8| (b'0'..=b'7').contains(*b);
     let more = after.as_bytes().iter().take(2).take_while(is_octal).count();

@@ -1,7 +1,7 @@
 //! Go's `Regexp.Expand` templates.
 
-/// Replaces `$name`, `${name}` and `$$` in `template` as Go does. A name of digits without a leading
-/// zero is a group index, anything else a group name; a malformed reference stays as it is.
+/// Replaces `$name`, `${name}` and `$$` in `template` as Go does. A name of at most eight digits without a leading zero
+/// is a group index. Any other name is a group name. A malformed reference stays as it is.
 pub(super) fn expand<'t>(
     template: &str,
     group_names: &[Option<String>],
@@ -35,7 +35,8 @@ pub(super) fn expand<'t>(
     out
 }
 
-/// Splits the name of a reference off the text after its `$`.
+/// Splits `text`, which follows a `$`, into the name of the reference and the remaining text. Returns `None` if the
+/// reference is malformed.
 fn reference(text: &str) -> Option<(&str, &str)> {
     let (braced, text) = match text.strip_prefix('{') {
         Some(inner) => (true, inner),

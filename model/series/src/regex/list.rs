@@ -11,11 +11,12 @@ pub(super) const CLASS: u8 = 0xff;
 pub(super) const ANY: u8 = 0;
 /// The number that stands for no class.
 const NONE: u8 = u8::MAX;
-/// The most bytes that the sequences of an expression may have together.
+/// The maximum total size of the sequences of an expression, in bytes.
 const LIST_BYTES_MAX: usize = 16 << 20;
-/// The most bytes that may be written while the sequences are built.
+/// The maximum number of bytes that may be written while the sequences are built.
 const WORK_BYTES_MAX: usize = 64 << 20;
-/// The most sequences that concatenating two lists of alternatives may produce, unless one list is short (see `FEW`).
+/// The maximum number of sequences that concatenating two lists of alternatives may produce, unless one list is short
+/// (see `FEW`).
 const PRODUCT_MAX: usize = 4096;
 /// `PRODUCT_MAX` doesn't apply if one of the lists has at most this many sequences. For example, an optional port may
 /// follow each of many hosts.
@@ -45,7 +46,7 @@ pub(super) struct List {
     /// The sequences, one after the other.
     pub(super) bytes: Vec<u8>,
     pub(super) items: Vec<Item>,
-    /// Whether any text may come before a sequence.
+    /// Whether a sequence may be preceded by arbitrary text, as after a leading `.*`.
     pub(super) anywhere: bool,
     /// Whether the list is anchored with `^`, so that nothing may come before it.
     at_start: bool,
@@ -118,7 +119,8 @@ impl List {
         })
     }
 
-    /// Adds alternatives.
+    /// Adds the sequences of `other` as alternatives. Returns `None` if the lists differ in `anywhere`, or if the
+    /// result would be too large.
     fn or(&mut self, other: &List) -> Option<()> {
         if !self.items.is_empty() && self.anywhere != other.anywhere {
             return None;
@@ -204,7 +206,7 @@ impl List {
         Some(all)
     }
 
-    /// Repeats the list from `min` to `max` times.
+    /// Repeats the list from `min` to `max` times. Returns `None` if the result can't be represented as a list.
     fn repeated(&self, min: u32, max: u32) -> Option<List> {
         if self.anywhere || self.at_start || self.at_end {
             return None;

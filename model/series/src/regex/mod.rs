@@ -37,9 +37,10 @@ pub use texts::Texts;
 /// The maximum length of an expression, in bytes. At worst, parsing an expression takes about fifty times its length in
 /// memory.
 pub const MAX_PATTERN_BYTES: usize = 2 << 20;
-/// The longest expression accepted if it needs an automaton, in bytes. A plain list of alternatives needs none.
+/// The maximum length of an expression that needs an automaton, in bytes. A plain list of alternatives needs no
+/// automaton.
 pub const MAX_AUTOMATON_PATTERN_BYTES: usize = 128 << 10;
-/// The most memory the compiled automaton of one expression may take.
+/// The maximum memory that the compiled automaton of one expression may take.
 const NFA_BYTES_MAX: usize = 8 << 20;
 /// The size of the lazy DFA's cache. Each thread that searches has its own.
 const HYBRID_CACHE_BYTES: usize = 1 << 20;
@@ -107,8 +108,9 @@ impl GoRegex {
         }
     }
 
-    /// Returns the possible prefixes of matching texts. Returns `None` unless there are at least two and fewer than
-    /// `max`.
+    /// Returns the possible prefixes of matching texts. Returns `None` unless the expression is matched as a list of
+    /// sequences (`Shape::Alternatives`) that must begin at the start of the text, and the list has at least two and
+    /// fewer than `max` sequences.
     pub fn starts(&self, max: usize) -> Option<impl Iterator<Item = Start<'_>>> {
         match &self.inner.shape {
             Shape::Alternatives(alternatives) if (2..max).contains(&alternatives.starts_max()) => {
@@ -159,7 +161,7 @@ fn compile(hir: Hir) -> Result<meta::Regex, GoRegexError> {
     ]))
 }
 
-/// Compiles the automaton that finds parts of texts.
+/// Compiles an unanchored automaton, which can match any part of a text.
 fn compile_part(hir: &Hir) -> Result<meta::Regex, GoRegexError> {
     let config = meta::Config::new()
         .nfa_size_limit(Some(NFA_BYTES_MAX))

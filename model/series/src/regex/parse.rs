@@ -258,7 +258,7 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
         Ok(())
     }
 
-    /// `(?flags)` or `(?flags:`.
+    /// Parses `(?flags)` or `(?flags:`.
     fn open_flags(&mut self) -> Result<(), GoRegexError> {
         let before = self.rest;
         let mut flags = self.flags;
@@ -344,7 +344,8 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
         Ok(())
     }
 
-    /// `\d`-like and `\p`-like classes at the start of `text`.
+    /// Parses a class such as `\d` or `\pL` at the start of `text`. Returns the class and the remaining text, or `None`
+    /// if `text` doesn't begin with such a class.
     fn escaped_class(&self, text: &'p str) -> Result<Option<(ClassUnicode, &'p str)>, GoRegexError> {
         let Some(&kind) = text.as_bytes().get(1).filter(|_| text.starts_with('\\')) else {
             return Ok(None);
@@ -360,7 +361,7 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
         Ok(Some((class, &text[2..])))
     }
 
-    /// `\pL`, `\p{Greek}`, `\P{^Greek}`: general categories and scripts.
+    /// Parses a Unicode general category or script, such as `\pL`, `\p{Greek}` or `\P{^Greek}`.
     fn unicode_class(&self, text: &'p str) -> Result<(ClassUnicode, &'p str), GoRegexError> {
         let mut negate = text.as_bytes().get(1) == Some(&b'P');
         let body = &text[2..];
@@ -402,7 +403,7 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
         class
     }
 
-    /// A bracket expression.
+    /// Parses a bracket expression, such as `[a-z]`.
     fn class(&mut self) -> Result<ClassUnicode, GoRegexError> {
         let start = self.rest;
         let mut text = &start[1..];
@@ -444,7 +445,7 @@ impl<'p, 'b, B: Build> Parser<'p, 'b, B> {
         Ok(class)
     }
 
-    /// `[:alpha:]` or `[:^alpha:]` inside brackets.
+    /// Parses a POSIX class inside brackets, such as `[:alpha:]` or `[:^alpha:]`.
     fn posix_class(&self, text: &'p str) -> Result<Option<(ClassUnicode, &'p str)>, GoRegexError> {
         let Some((name, after)) = text.strip_prefix("[:").and_then(|inner| inner.split_once(":]")) else {
             return Ok(None);

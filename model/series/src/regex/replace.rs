@@ -9,8 +9,8 @@ use super::{GoRegex, GoRegexError, compile, expand, parse_hir};
 pub struct Replacement {
     regex: GoRegex,
     template: String,
-    /// The automaton that finds the groups, and the names of the groups by number. `None` if the template has no
-    /// reference, because no group has to be found then.
+    /// The automaton that finds the groups, and the names of the groups, indexed by group number. `None` if the
+    /// template has no `$`, because no group has to be found then.
     groups: Option<(meta::Regex, Vec<Option<String>>)>,
 }
 
@@ -29,8 +29,8 @@ impl Replacement {
         })
     }
 
-    /// Returns the replacement for the whole `text`, or `None` if it does not match. `$1x` is the group named `1x`. An
-    /// unknown group is empty.
+    /// Returns the replacement for the whole `text`, or `None` if `text` does not match. In the template, `$1x` refers
+    /// to the group named `1x`, and a reference to an unknown group expands to nothing.
     pub fn of(&self, text: &str) -> Option<String> {
         if !self.regex.is_match(text) {
             return None;

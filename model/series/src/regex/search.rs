@@ -21,7 +21,8 @@ impl Search {
 
     /// Compiles `pattern`, and also returns its syntax tree.
     pub fn with_syntax(pattern: &str) -> Result<(Search, Hir), GoRegexError> {
-        // The pattern is first parsed without the wrapper, so that an error quotes only what the user wrote.
+        // The pattern is first parsed without the enclosing `(?-s:…)`, so that an error quotes only what the user
+        // wrote.
         parse_hir(pattern)?;
         let parsed = parse_hir(&format!("(?-s:{pattern})"))?;
         let search = Search {

@@ -61,7 +61,8 @@ impl Shape {
     }
 }
 
-/// Returns all texts that a list stands for, or `None` if they are too many.
+/// Returns all texts that a list matches. Returns `None` if they are infinitely many, or if expanding the classes would
+/// exceed `WRITTEN_OUT_MAX` or `WRITTEN_OUT_CLASS_MAX`.
 fn texts(list: &List, classes: &[ClassUnicode]) -> Option<Texts> {
     let open = |item: &super::list::Item| item.tail().is_some();
     if list.anywhere || list.items.iter().any(open) {
@@ -84,7 +85,7 @@ fn texts(list: &List, classes: &[ClassUnicode]) -> Option<Texts> {
     Some(Texts::new(all.iter().map(String::as_str).collect()))
 }
 
-/// The characters of a class, if they are few.
+/// Returns the characters of a class, or `None` if it has more than `WRITTEN_OUT_CLASS_MAX`.
 fn characters(class: &ClassUnicode) -> Option<Vec<char>> {
     let all = class
         .ranges()

@@ -193,7 +193,7 @@ fn beginnings() {
     assert_eq!(starts(".*(a|b.c)", 10), None);
 }
 
-/// The expression that a dashboard sends for `count` selected hosts: dots aren't escaped.
+/// Returns the expression that a dashboard sends for `count` selected hosts. Its dots aren't escaped.
 fn hosts(count: usize) -> String {
     let names: Vec<String> = (0..count)
         .map(|i| format!("web-{i}.prod.example.com:9100"))

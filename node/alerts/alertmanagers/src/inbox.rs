@@ -7,7 +7,7 @@ use quorate_ruler_api::RuleAlerts;
 use quorate_sorting::Order as _;
 
 /// The waiting evaluations of a tenant's rules. The last evaluation of each rule is always kept. Earlier ones are kept
-/// while there is room, so that an alert that lasts for one tick isn't missed.
+/// while there is room, so that an alert that appears in only one evaluation isn't missed.
 #[derive(Default)]
 pub(crate) struct Inbox {
     by_rule: HashMap<Arc<str>, VecDeque<RuleAlerts>>,
@@ -41,8 +41,8 @@ impl Inbox {
         }
     }
 
-    /// Returns the evaluations, with those of each rule in order. Deleted rules come first. So if a rule has moved, its
-    /// alerts are resolved under the old identifier before they fire under the new one.
+    /// Returns the evaluations. Each rule's evaluations stay in order, and those of deleted rules come first. So if a
+    /// rule has moved, its alerts are resolved under the old identifier before they fire under the new one.
     pub(crate) fn into_evaluations(self) -> impl Iterator<Item = RuleAlerts> {
         let mut rules: Vec<_> = self.by_rule.into_values().collect();
         rules.order_by_key(|waiting| !waiting.back().is_some_and(|last| last.is_deleted));

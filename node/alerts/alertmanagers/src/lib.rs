@@ -3,7 +3,8 @@
 //! Every node discovers the Alertmanagers of every tenant, but only the node that evaluates rules sends alerts. An
 //! evaluation waits in its tenant's inbox (`tenant.rs`). `rules.rs` decides which of its alerts are due. These are
 //! relabelled and put into the queue of each Alertmanager (`queue.rs`), and a task for each queue sends them
-//! (`sender.rs`). Nothing here is replicated: a new leader sends all firing alerts at their next tick.
+//! (`sender.rs`). Nothing here is replicated: a new leader sends all firing alerts of a rule when it next evaluates the
+//! rule.
 
 mod alert;
 mod inbox;
@@ -35,7 +36,7 @@ struct Shared {
     discovery: ScrapeOptions,
     discovery_failures: Counter,
     discovery_health: DiscoveryHealth,
-    /// The most alerts that may wait in an inbox or a queue.
+    /// The maximum number of alerts that may wait in an inbox or a queue.
     max_waiting: usize,
 }
 
@@ -62,8 +63,8 @@ impl Alertmanagers {
             discovery,
             discovery_failures: Counter::default(),
             discovery_health,
-            // The limit is doubled because in a single tick, all alerts may resolve while the same number of new alerts
-            // begin.
+            // The limit is doubled because in a single evaluation, all alerts may resolve while the same number of new
+            // alerts begin.
             max_waiting: max_alerts.saturating_mul(2),
         };
         Alertmanagers {
@@ -73,7 +74,8 @@ impl Alertmanagers {
         }
     }
 
-    /// Replaces the settings of a tenant. Alertmanagers whose entry in the configuration remains keep their queues.
+    /// Replaces the settings of a tenant. An Alertmanager keeps its queue if its entry in the configuration is
+    /// unchanged.
     pub fn configure(&self, tenant: &str, config: &AlertingConfig) {
         let mut tenants = self.tenants.write();
         if config.is_empty() {

@@ -10,8 +10,8 @@ use crate::alert::Alert;
 
 /// Prometheus's `--alertmanager.notification-batch-size`.
 pub(crate) const MAX_BATCH_ALERTS: usize = 256;
-/// The size at which a batch gets no more alerts. It stays well below 1 MiB, because proxies often refuse larger
-/// bodies.
+/// Once a batch has reached this size, no more alerts are added to it. The size is well below 1 MiB, because proxies
+/// often refuse larger bodies.
 const BATCH_BYTES: usize = 512 << 10;
 /// The maximum size of the alerts in a queue. Much of that memory is shared with the rules and with other queues.
 pub(crate) const MAX_BYTES: usize = 512 << 20;

@@ -1,4 +1,5 @@
-//! Which alerts of a tenant's rules are due for sending after an evaluation.
+//! Decides which alerts of a tenant's rules are due for sending after an evaluation. A *tick* is the time for which an
+//! evaluation is scheduled.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,8 +15,8 @@ use crate::alert::{Alert, RESOLVED_RETENTION_MS, text_bytes};
 
 /// Prometheus's `--rules.alert.resend-delay`.
 const RESEND_MS: i64 = 60_000;
-/// The number of intervals after its tick at which a firing alert expires. This lets some evaluations or requests fail
-/// without the alert resolving.
+/// A firing alert expires this many intervals after its tick. An interval here is the rule's evaluation interval, but
+/// at least `RESEND_MS`. This lets some evaluations or requests fail without the alert resolving.
 const VALID_INTERVALS: i64 = 4;
 /// A tick counts as late if the following tick has already been due for this long.
 const LATE_MS: i64 = 2_000;
@@ -38,7 +39,7 @@ struct Rule {
     generator_url: Arc<str>,
     /// The end time of the rule's firing alerts, as set by its last evaluation.
     valid_until_ms: i64,
-    /// The wall-clock time since which all of the rule's ticks were late.
+    /// The wall-clock time since which all of the rule's ticks have been late. `None` if the last tick was on time.
     late_since_ms: Option<i64>,
     resolved_bytes: usize,
 }
@@ -47,7 +48,7 @@ struct Tracked {
     annotations: Annotations,
     fired_ms: i64,
     resolved_ms: Option<i64>,
-    /// The tick at which the alert was last sent in its present state.
+    /// The tick at which the alert was last sent. It is reset to `None` when the alert resolves or fires anew.
     sent_ms: Option<i64>,
 }
 
@@ -82,7 +83,8 @@ impl Rules {
         self.rules.get(rule).map_or(0, |rule| rule.alerts.len())
     }
 
-    /// Returns all alerts that were sent and are still valid, for an Alertmanager that hasn't got them.
+    /// Returns all alerts that were sent before and haven't expired, so that they can be sent to an Alertmanager that
+    /// lacks them.
     pub(crate) fn sent(&self, now_ms: i64) -> Vec<Alert> {
         let alerts = self.rules.values().flat_map(|rule| {
             let sent = rule
@@ -108,8 +110,8 @@ impl Rule {
             tick_ms, interval_ms, ..
         } = *evaluation;
         let period_ms = interval_ms.max(RESEND_MS);
-        // For a tick that is long past, the end is counted from a more recent time. Otherwise the end would be in the
-        // past too, and Alertmanager would resolve the alert.
+        // If the tick is more than `period_ms` in the past, the alerts' end time is counted from `period_ms` before
+        // now. Otherwise the end time could be in the past too, and Alertmanager would resolve the alerts.
         let from_ms = tick_ms.max(now_ms.saturating_sub(period_ms));
         self.valid_until_ms = from_ms.saturating_add(period_ms.saturating_mul(VALID_INTERVALS));
         let is_late = now_ms.saturating_sub(tick_ms) > interval_ms.saturating_add(LATE_MS);

@@ -15,7 +15,7 @@ use crate::alert::Alert;
 use crate::queue::{Batch, MAX_BATCH_ALERTS, Queue};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(10));
-/// For how long dropped alerts are reported as a problem.
+/// How long after a drop the dropped alerts are still reported as a problem.
 const DROP_SHOWN_MS: i64 = 15 * 60_000;
 const FULL: &str = "its queue was full; it holds twice alerting.max_alerts, and 512 MiB";
 const REDIRECTED: &str =

@@ -1,4 +1,5 @@
-//! The task of a tenant: it follows settings and discovery, and gives the alerts that are due to each Alertmanager.
+//! The task of a tenant. It tracks changes of the settings and of the discovered Alertmanagers, and queues the alerts
+//! that are due for each Alertmanager.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,8 +23,8 @@ use crate::labeling::{Settings, relabel};
 use crate::rules::Rules;
 use crate::sender::Sender;
 
-/// The number of alerts above which processing them takes milliseconds, and so must not block the runtime's other
-/// tasks.
+/// The number of alerts above which processing takes milliseconds. Such processing is done in a way that doesn't block
+/// the runtime's other tasks.
 const MANY_ALERTS: usize = 200;
 
 /// The handle of a tenant's task. Dropping it ends the task.
@@ -175,7 +176,8 @@ impl Task {
         if self.sets.is_empty() {
             self.rules = Rules::default();
         }
-        // All alerts are sent again, because their changed labels make them new alerts for Alertmanager.
+        // All alerts are sent again, because the new settings may change their labels, which makes them new alerts for
+        // Alertmanager.
         self.send(self.rules.sent(self.shared.clock.now_ms()));
         self.show();
     }
@@ -263,7 +265,8 @@ impl RunningSet {
     }
 }
 
-/// Waits for a set whose discovery has changed, and returns its index. Returns `None` if there is no set.
+/// Waits until the discovery of one of the sets reports a change, and returns that set's index. Returns `None` if
+/// `sets` is empty.
 async fn changed_set(sets: &mut [RunningSet]) -> Option<usize> {
     let changes = sets.iter_mut().enumerate().map(|(at, set)| async move {
         set.discovery.changed().await;

@@ -59,7 +59,8 @@ impl<'a> NodeTransport<'a> {
         })
     }
 
-    /// Returns the time until the deadline. It is rounded to whole milliseconds, because it appears in error messages.
+    /// Returns the time until the deadline. It is rounded down to whole milliseconds, because it appears in error
+    /// messages.
     fn time_left(&self) -> Duration {
         let left = self.deadline.saturating_duration_since(Instant::now());
         Duration::new(left.as_secs(), left.subsec_millis() * 1_000_000)

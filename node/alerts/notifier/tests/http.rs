@@ -1,4 +1,4 @@
-//! Attempts over real connections: timeouts, long answers and files.
+//! Tests of delivery attempts over real connections: timeouts, long responses and files.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,7 @@ async fn attempt(keys: String, alerts: usize, timeout: Duration) -> Verdict {
         .verdict
 }
 
-/// One attempt at a server that writes `answer` and then keeps the connection open.
+/// Makes one delivery attempt to a server that writes `answer` and then keeps the connection open.
 async fn exchange(keys: &str, alerts: usize, timeout: Duration, answer: &str) -> Exchange {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let keys = format!("url: 'http://{}/hook', {keys}", listener.local_addr().unwrap());

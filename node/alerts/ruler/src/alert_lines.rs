@@ -1,7 +1,7 @@
 //! Reads and caches the log lines that the annotations of firing alerts show.
 //!
-//! The most recent lines of an alert would differ at each evaluation. They are read only now and then, because each
-//! change of an annotation has to be replicated.
+//! The most recent lines of an alert would differ at each evaluation, and each change of an annotation has to be
+//! replicated. So the lines are refreshed only every `REFRESH_MS`.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -30,7 +30,7 @@ pub(crate) const MAX_READS: usize = 20;
 const AT_ONCE: usize = 4;
 /// Lines are read for at most this many of the log queries in one expression.
 const MAX_SOURCES: usize = 4;
-/// After this time the lines of an alert are read again. It is the default `group_interval`.
+/// The time after which the lines of an alert are read again. It equals the default `group_interval`.
 pub(crate) const REFRESH_MS: i64 = 5 * 60_000;
 /// After this time a read that has failed is tried again.
 const RETRY_MS: i64 = 60_000;
@@ -45,8 +45,8 @@ pub(crate) struct RecentLines {
 }
 
 impl RecentLines {
-    /// Drops the series that no longer fire. Returns the series whose lines should be read now, beginning with those
-    /// that were never read.
+    /// Drops the series that no longer fire. Returns up to `MAX_READS` series whose lines should be read now, beginning
+    /// with those that were never read.
     fn take_due(&mut self, firing: &[&Labels], time_ms: i64) -> Vec<Labels> {
         let still: HashSet<&Labels> = firing.iter().copied().collect();
         self.due_ms.retain(|series, _| still.contains(series));
@@ -67,7 +67,7 @@ impl RecentLines {
     }
 
     /// Stores the result of a read, where `None` means that it failed. After a failure, the old lines are kept. A
-    /// successful read always replaces them, because they may have been deleted since.
+    /// successful read replaces them even if it found nothing, because the old lines may have been deleted since.
     fn put(&mut self, series: &Labels, read: Option<Vec<AlertLine>>, time_ms: i64) {
         let after_ms = if read.is_some() { REFRESH_MS } else { RETRY_MS };
         self.due_ms.insert(series.clone(), time_ms + after_ms);
@@ -87,8 +87,8 @@ pub(crate) struct LineReader<'a> {
 }
 
 impl LineReader<'_> {
-    /// Reads the lines that are due. Reads that miss the deadline are left for the next evaluation. Returns the last
-    /// error.
+    /// Reads the lines that are due. Reads that haven't begun by the deadline are left for the next evaluation. If any
+    /// read fails, returns the last error.
     pub(crate) async fn refresh(
         &self,
         query: &MetricQuery,

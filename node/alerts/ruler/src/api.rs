@@ -80,8 +80,8 @@ impl RulerApi for Ruler {
             if view.level < level::ON_CALL {
                 refuse_on_call(&request)?;
             }
-            // `PutAlerts` doesn't invalidate the cached counts, because its senders post all the time and don't look at
-            // the counts.
+            // `PutAlerts` doesn't invalidate the cached alert counts, because its senders post all the time and don't
+            // read the counts.
             let changes_counts = !is_read(&request) && !matches!(request, RulerRequest::PutAlerts(_));
             let name = tenant.clone();
             let tenant = tenant.to_string();
@@ -149,8 +149,8 @@ fn unexpected() -> ApiError {
     ApiError::new(ErrorCode::Internal, "an unexpected answer about alerts")
 }
 
-/// Fails if a request has preconditions on revisions. This is used during an upgrade, when the leader may run a release
-/// that has no revisions.
+/// Fails if a request needs revisions, because it has preconditions or restores silences. This is used during an
+/// upgrade, when the leader may run a release that has no revisions.
 pub(crate) fn refuse_preconditions(request: &RulerRequest) -> Result<(), ApiError> {
     use RulerRequest::{ChangeRules, PutConfigIf, PutSilenceIf, RestoreSilences};
     match request {

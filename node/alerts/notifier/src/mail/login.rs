@@ -16,8 +16,8 @@ pub(super) enum Mechanism {
 }
 
 impl Mechanism {
-    /// Chooses the first of the server's mechanisms for which there are credentials. A password is sent only if
-    /// `is_private` says that the connection is private.
+    /// Chooses the first of the server's mechanisms for which there are credentials. PLAIN and LOGIN send the password
+    /// itself, so they are skipped unless `is_private` is true.
     pub(super) fn choose(offered: &str, login: &MailLogin, is_private: bool) -> Result<Mechanism, MailError> {
         let usable = offered.split_whitespace().filter_map(|name| match name {
             "PLAIN" if !login.password.is_empty() => Some(Mechanism::Plain),

@@ -64,7 +64,7 @@ fn header(name: &str, value: &str) -> String {
     header + "\r\n"
 }
 
-/// Whether a text can be put into a header as it is, folded at its spaces.
+/// Whether a text can be put into a header without encoding, if long lines are folded at spaces.
 fn is_plain(text: &str) -> bool {
     text.bytes()
         .all(|byte| byte == b'\t' || (b' '..=b'~').contains(&byte))

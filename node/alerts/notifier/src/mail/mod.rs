@@ -110,8 +110,8 @@ impl Delivery<'_> {
                 Err(MailError::PasswordInClear)
             );
             if !(needs_tls && extensions.has("STARTTLS")) {
-                // Without TLS, Alertmanager refuses PLAIN but allows LOGIN. The same is done here, because relays that
-                // offer only LOGIN rely on it.
+                // Without TLS, Alertmanager refuses PLAIN but allows LOGIN. The same is done here, because mail relays
+                // that offer only LOGIN depend on this behavior.
                 let prefers_login = matches!(self.mechanism(&extensions, true), Ok(Some(Mechanism::Login)));
                 let may_send_password = is_local || (needs_tls && prefers_login);
                 return self.finish(session, &extensions, may_send_password).await;

@@ -52,7 +52,7 @@ impl Reply {
     }
 }
 
-/// The extensions that a server has named, in capitals.
+/// The SMTP extensions that a server has advertised, in upper case.
 #[derive(Default)]
 pub(super) struct Extensions(Vec<String>);
 

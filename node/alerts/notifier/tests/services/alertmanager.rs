@@ -18,14 +18,15 @@ use super::mocks::{Mocks, Process, TIMEOUT, is_installed, say};
 
 const PROGRAM: &str = "prometheus-alertmanager";
 /// Templates that override the sender's name and the link to its page. Quorate's defaults for these differ from
-/// Alertmanager's on purpose. Here both senders get the same ones, so that the surrounding texts can be compared.
+/// Alertmanager's on purpose. Here both senders get the same templates, so that the surrounding texts can be compared.
 const NAMES: &str = r#"{{ define "__alertmanager" }}Sender{{ end }}
 {{ define "__alertmanagerURL" }}{{ .ExternalURL }}/page?receiver={{ .Receiver | urlquery }}{{ end }}"#;
 /// The number of groups that are sent at once. It is limited because Alertmanager opens a connection for each
 /// notification.
 const GROUPS_AT_ONCE: usize = 50;
 
-/// Requests by the mock's `way` and the group's name, in the order of their arrival.
+/// Requests in the order of their arrival, keyed by their `way`, which identifies the mock that received them, and by
+/// the name of their alert group.
 type Requests = BTreeMap<(String, String), Vec<Json>>;
 
 fn now_ms() -> i64 {
@@ -182,7 +183,7 @@ impl Senders {
         assert!(theirs.is_empty(), "only Alertmanager sent {:?}", theirs.keys());
     }
 
-    /// Returns the number of requests that Alertmanager has finished, according to its metrics.
+    /// Returns the number of requests that Alertmanager has sent and that haven't failed, according to its metrics.
     async fn delivered_by_alertmanager(&self) -> usize {
         let url = format!("http://{}/metrics", self.address);
         let page = self
@@ -238,7 +239,7 @@ struct Tally {
     equal: usize,
     /// For each known difference, the number of requests in which it occurred.
     known: BTreeMap<&'static str, usize>,
-    /// The count and the first example of every other difference, by where in the request it occurs.
+    /// The count and the first example of every other difference, keyed by its location in the request.
     unknown: BTreeMap<String, (usize, String)>,
 }
 

@@ -10,7 +10,7 @@ pub(crate) struct Pair {
 }
 
 pub(crate) struct Difference {
-    /// The mocks to which the difference applies, given as prefixes of their `way`.
+    /// The mocks to which the difference applies, given as prefixes of their `way`, the name that identifies a mock.
     pub(crate) ways: &'static [&'static str],
     pub(crate) what: &'static str,
     /// Removes this difference, and no other, from a pair.
@@ -111,7 +111,8 @@ pub(crate) const DIFFERENCES: &[Difference] = &[
         remove: |pair| {
             pair.theirs["body"] = std::mem::replace(&mut pair.theirs["query"], json!({}));
             pair.theirs["content_type"] = "application/x-www-form-urlencoded".into();
-            // Only Alertmanager 0.34 sends this key, so it is added to the request of 0.25.
+            // Quorate sends this key, as Alertmanager 0.34 does. Version 0.25 doesn't, so the key is added to its
+            // request.
             pair.theirs["body"]["device"] = "".into();
         },
     },

@@ -34,9 +34,10 @@ const TEXTS: &[&str] = &[
 /// Alerts that share an `alertname`, which is [`Group::name`].
 pub(crate) struct Group {
     pub(crate) name: String,
-    /// `defaults` or `keys`.
+    /// The name of the group's receiver, which is `defaults` or `keys`.
     pub(crate) receiver: &'static str,
-    /// The alerts, in Alertmanager's order. Those with an end are resolved from the start.
+    /// The alerts, in Alertmanager's order. Alerts that have an end time are already resolved in the first
+    /// notification.
     alerts: Vec<Alert>,
     /// Whether all of the alerts end after the first notification.
     pub(crate) ends: bool,
@@ -106,8 +107,8 @@ impl Group {
         }
     }
 
-    /// Makes the alerts begin just now, because Alertmanager doesn't wait for the rest of a group whose first alert is
-    /// old.
+    /// Sets the alerts' start to just before `now_ms`, because Alertmanager doesn't wait for the rest of a group whose
+    /// first alert is old.
     pub(crate) fn begin(&mut self, now_ms: i64) {
         for alert in &mut self.alerts {
             alert.starts_at_ms = now_ms - 2;

@@ -10,7 +10,7 @@ use quorate_series::Labels;
 
 use crate::on_call::shift_message;
 
-/// The most alerts that a template is rendered with.
+/// The maximum number of alerts that a template is rendered with.
 pub const MAX_EXAMPLE_ALERTS: usize = 10_000;
 
 fn bad(what: impl ToString) -> ApiError {

@@ -1,5 +1,5 @@
-//! What a tenant's `prometheus.yml` says about alerts: their external labels, their relabelling, and the Alertmanagers
-//! that get them.
+//! The settings for alerts in a tenant's `prometheus.yml`: their external labels, their relabelling, and the
+//! Alertmanagers that receive them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +24,8 @@ pub struct RuleAlerts {
     /// An identifier that distinguishes the rule from all others of the tenant. It doesn't change when the rule is
     /// edited or moves within its group.
     pub rule: Arc<str>,
-    /// The time of the evaluation, Unix milliseconds. A new leader evaluates missed ticks, so it can lie in the past.
+    /// The scheduled time of the evaluation, in Unix milliseconds. It can lie in the past, because a new leader catches
+    /// up on missed evaluations.
     pub tick_ms: i64,
     /// The interval at which the rule is evaluated, in milliseconds.
     pub interval_ms: i64,

@@ -1,4 +1,5 @@
-//! Lists who is on call, and builds the changes of overrides and calendar links. HTTP and gRPC share this code.
+//! Lists who is on call, and builds the requests that change overrides and calendar links. An *override* puts a person
+//! on call for a period, in place of the schedule. HTTP and gRPC share this code.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -42,10 +43,10 @@ pub struct OnCallState {
     pub url: String,
 }
 
-/// A change of who is on call, or of the calendar links through which that can be seen.
+/// A change of who is on call, or of a link to a person's on-call calendar.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum OnCallChange {
-    /// Adds an override under this id. The leader sets its number and the time of its creation.
+    /// Adds an override under this id. The leader sets the override's `number` and `created_at_ms`.
     AddOverride(String, Override),
     /// Ends an override now, or removes one that hasn't begun.
     EndOverride(String),
@@ -108,7 +109,8 @@ fn check_period(period_ms: &Range<i64>, of: &str) -> Result<(), ApiError> {
 }
 
 impl OnCallState {
-    /// Parses the configuration in force without its template files, if there is one.
+    /// Parses the stored configuration and its fragments, without the template files. Returns `None` if there is
+    /// neither a configuration nor a fragment.
     pub fn read_config(&self) -> Result<Option<NotifyConfig>, ApiError> {
         self.read_config_with(&[])
     }
@@ -179,7 +181,7 @@ impl OnCallState {
 }
 
 /// Returns warnings about how a new configuration affects current shifts, overrides and calendar links. `before` lists
-/// these for the old configuration, from `now_ms` on.
+/// the shifts, overrides and links under the old configuration, from `now_ms` on.
 pub fn side_effects(before: &v1::GetOnCallResponse, new: &OnCall, now_ms: i64) -> Vec<String> {
     let none = Overrides::default();
     let hand_overs = before.schedules.iter().filter_map(|schedule| {

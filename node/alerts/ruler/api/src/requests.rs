@@ -56,7 +56,7 @@ pub enum RulerRequest {
     Config,
     /// Changes the notification configuration.
     PutConfig(NotifySource),
-    /// Reads the last events, the oldest first.
+    /// Reads the most recent events, oldest first.
     Events,
     /// Sends a harmless notification to a receiver.
     Test {
@@ -96,7 +96,8 @@ pub enum RulerRequest {
     AcknowledgeFor(AcknowledgeChange, i64),
     /// Reads the state that decides who is on call.
     OnCall,
-    /// Like `OnCall`, but for a calendar link. It returns the state only if a link's secret has this hash.
+    /// Like `OnCall`, but for a calendar link. The response has the state only if the secret of some link has this
+    /// hash.
     Calendar(LinkHash),
     /// Changes an override or a calendar's link.
     ChangeOnCall(OnCallChange),
@@ -108,7 +109,7 @@ pub enum RulerRequest {
 }
 
 impl RulerRequest {
-    /// Makes a change of rules apply to the stored groups in these languages.
+    /// Makes a change of rules apply to the stored groups in these query languages.
     #[must_use]
     pub fn in_languages(self, languages: &[Language]) -> RulerRequest {
         match languages {
@@ -129,7 +130,7 @@ impl RulerRequest {
         }
     }
 
-    /// The request for an acknowledgement, which may have a duration in milliseconds.
+    /// Returns the request for an acknowledgement, which expires after `duration_ms` if that is given.
     pub fn acknowledge(change: AcknowledgeChange, duration_ms: Option<i64>) -> RulerRequest {
         match duration_ms {
             Some(duration_ms) => RulerRequest::AcknowledgeFor(change, duration_ms),
@@ -137,7 +138,8 @@ impl RulerRequest {
         }
     }
 
-    /// Returns the namespaces into which the request stores rule groups, or from which it deletes some by name.
+    /// Returns the namespaces that the request names in order to store or delete rule groups. Namespaces that `prune`
+    /// would delete aren't included.
     pub fn namespaces(&self) -> Vec<&str> {
         match self {
             RulerRequest::PutRules { namespace, .. } | RulerRequest::ReplaceRules { namespace, .. } => {
@@ -222,8 +224,8 @@ impl RuleChange {
         }
     }
 
-    /// Whether a change has stored the given group, judging by the change's [description](RuleChange::words) in
-    /// `words`.
+    /// Returns whether a change stored the group `name` in `namespace`, or replaced that whole namespace. `words` is
+    /// the change's [description](RuleChange::words).
     pub fn has_stored(words: &str, namespace: &str, name: &str) -> bool {
         words == RuleChange::words_of_put(namespace, name)
             || words.starts_with(&RuleChange::words_of_replace(namespace))
@@ -272,13 +274,13 @@ pub struct NotifySource {
 /// The answer to a [`RulerRequest`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum RulerResponse {
-    /// The change is made.
+    /// The change has been made.
     Done,
     /// The response to `Rules`.
     Rules(Vec<LoadedGroup>),
     /// The response to `Alerts`.
     Alerts(Vec<DispatchedAlert>),
-    /// The response to `Silences`, by id.
+    /// The response to `Silences`, keyed by the ids of the silences.
     Silences(BTreeMap<String, Silence>),
     /// The response to `PutSilence`: the id.
     Silence(String),
@@ -384,11 +386,12 @@ pub struct Tested {
 /// How a rule group of a tenant would be evaluated.
 #[derive(Clone, Default)]
 pub struct EvaluationSettings {
-    /// The time between two ticks, in milliseconds.
+    /// The time between two evaluations, in milliseconds.
     pub interval_ms: i64,
-    /// How long before a tick its queries are evaluated, in milliseconds.
+    /// The offset by which the time of the queries lies before the time of the evaluation, in milliseconds.
     pub query_offset_ms: i64,
-    /// What happens to the labels of the group's alerts before they are routed.
+    /// The external labels and the relabelling that are applied to the group's alerts before they are routed, if there
+    /// are any.
     pub labeling: Option<Arc<dyn AlertLabeling>>,
 }
 

@@ -52,7 +52,7 @@ impl Precondition {
     }
 
     /// Fails with [`ErrorCode::Conflict`] unless the precondition holds for `object`. `stored` is the object's
-    /// revision, or `None` if it doesn't exist.
+    /// revision, or `None` if the object doesn't exist.
     pub fn check(&self, object: impl std::fmt::Display, stored: Option<u64>) -> Result<(), ApiError> {
         let what = match (stored, &self.if_match, &self.if_none_match) {
             (None, Some(_), _) => "doesn't exist; it may have been deleted since it was read",
@@ -92,9 +92,9 @@ pub fn silence_revision(silence: &Silence) -> u64 {
     hash(&(&silence.matchers, times_ms, &silence.created_by, &silence.comment))
 }
 
-/// Returns the revision of a notification configuration. A hash of its secrets would let readers of the revision guess
-/// them. So the text is hashed with its secrets masked, together with `nonce`. That is a random number which every
-/// change replaces, so that a change of a secret still changes the revision.
+/// Returns the revision of a notification configuration. The text is hashed with its secrets masked, because a hash of
+/// the secrets would let readers of the revision guess them. The hash includes `nonce`, a random number that every
+/// change replaces, so that changing only a secret still changes the revision.
 pub fn config_revision(text: &str, templates: &[TemplateFile], nonce: Option<u64>) -> u64 {
     hash(&(mask_secrets(text), templates, nonce))
 }

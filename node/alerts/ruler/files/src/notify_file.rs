@@ -36,7 +36,8 @@ pub fn read_notify_file(file: &Path) -> anyhow::Result<NotifyFile> {
         }
         paths.extend(found);
     }
-    // In Go, a template file name refers to the last file with that name.
+    // In Go, a template file name refers to the last file with that name. So the last file keeps the plain name, and
+    // earlier ones are named by their paths.
     let mut names = BTreeSet::new();
     let mut templates = Vec::new();
     for path in paths.iter().rev() {

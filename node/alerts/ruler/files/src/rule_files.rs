@@ -19,12 +19,12 @@ use crate::notify_file::name_of;
 /// The extensions of rule files in a directory.
 const EXTENSIONS: [&str; 3] = ["yml", "yaml", "rules"];
 
-/// The flags that determine namespaces.
+/// The command-line flags that determine the namespaces of rule files.
 #[derive(Debug, Default)]
 pub struct Naming {
-    /// All rules go into this namespace.
+    /// If set, all rules go into this namespace.
     pub namespace: Option<String>,
-    /// Files are named by their path below this folder.
+    /// If set, a file's namespace defaults to its path relative to this folder.
     pub root: Option<PathBuf>,
 }
 
@@ -56,7 +56,7 @@ pub struct RuleSet {
     /// A message for each file whose namespace is already used by another file. The rules of two such files would
     /// replace each other.
     pub conflicts: Vec<String>,
-    /// Folders and patterns without a rule file.
+    /// A message for each path, such as a folder or a pattern, in which no rule file was found.
     pub empty: Vec<String>,
     /// The files that have been read, each with the name that it was read under.
     seen: BTreeSet<(PathBuf, String)>,
@@ -100,8 +100,8 @@ impl RuleSet {
         set
     }
 
-    /// Warns about an SLO that is defined in two files, or whose generated rules are also present as a file. In both
-    /// cases each of its series would be written twice.
+    /// Warns about an SLO that is defined in two files, or whose generated rule groups also appear in another file. In
+    /// both cases each of the SLO's series would be written twice.
     fn warn_of_repeated_slos(&mut self) {
         let mut first_files = BTreeMap::new();
         let mut files_by_group: BTreeMap<&str, Vec<&PathBuf>> = BTreeMap::new();
@@ -232,11 +232,11 @@ fn below(root: &Path, file: &Path) -> anyhow::Result<String> {
     }
 }
 
-/// Finds the files of one path.
+/// The search for the rule files of one path argument.
 #[derive(Default)]
 struct Search {
     files: Vec<RuleFilePath>,
-    /// Files with other extensions that were found in directories.
+    /// The files that were found in directories but don't have one of the `EXTENSIONS`.
     others: Vec<PathBuf>,
     /// The directories that have been visited, because symlinks can form cycles.
     folders: BTreeSet<PathBuf>,
