@@ -237,8 +237,9 @@ impl Ruler {
         }
     }
 
-    /// Sends changes of rules to the leader. A leader of an earlier release can't delete a single group. With such a
-    /// leader, the whole namespace is replaced by its remaining groups instead, as the nodes of that release do.
+    /// Sends changes of rules to the leader. A leader of an earlier release doesn't know `ChangeRules`. With such a
+    /// leader, the unconditional deletion of a single group is done as that release does it: the namespace is replaced
+    /// by its remaining groups. Any other change fails.
     pub(crate) async fn change_rules(
         &self,
         tenant: String,
@@ -330,8 +331,8 @@ impl Ruler {
         self.client.call(message, deadline, || self.serve(message)).await
     }
 
-    /// Waits, for at most [`LEASE`], until no other node is sending a notification or reporting a delivery. One such
-    /// wait is enough, because no other node begins an attempt once this node's leadership is confirmed.
+    /// Waits, for at most [`LEASE`], until no other node is sending a notification or reporting a delivery. Waiting
+    /// once is enough, because no other node begins an attempt after this node's leadership has been confirmed.
     pub(crate) async fn others_are_quiet(&self, lease_end: impl Fn(u64) -> Instant) {
         let nodes = self.client.network().holders().into_iter();
         join_all(nodes.map(|node| self.node_is_quiet(node, lease_end(node)))).await;
@@ -339,8 +340,9 @@ impl Ruler {
 
     /// Waits until one of these holds:
     /// * The node says that it is neither sending notifications nor reporting deliveries.
-    /// * Its process is gone.
-    /// * Its lease has ended without a response.
+    /// * The node's process is gone.
+    /// * The node's lease has ended and the node hasn't responded. The *lease* is the time for which a former leader
+    ///   may go on sending.
     ///
     /// If the node says that it is still busy, the wait lasts up to `LEASE`.
     async fn node_is_quiet(&self, node: u64, lease_end: Instant) {

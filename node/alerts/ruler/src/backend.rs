@@ -60,10 +60,10 @@ pub(crate) trait Log: Send + Sync {
     fn max_entry_bytes(&self) -> usize;
 }
 
-/// Longest wait for a change to be committed.
+/// The longest wait for a change to be committed.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The log of a real replica.
+/// The log of a real replica, as opposed to a simulated one.
 pub(crate) struct RaftLog {
     pub(crate) replica: Arc<Replica>,
     pub(crate) view: Arc<CurrentView>,
@@ -156,7 +156,7 @@ pub(crate) struct Refusal {
     pub(crate) text: String,
     pub(crate) samples: u64,
     /// Whether every refused sample was refused because its series already had another value at that time. That happens
-    /// when a tick is evaluated again.
+    /// when rules are evaluated a second time for the same timestamp.
     pub(crate) are_duplicates: bool,
 }
 

@@ -13,14 +13,14 @@ use quorate_ruler_api::{
 };
 use tokio::time::Instant;
 
-/// How many severities and failing receivers are listed.
+/// The maximum number of severities, and of failing receivers, that are listed.
 const MAX_LISTED: usize = 20;
-/// The longest severity that is shown, in characters.
+/// The maximum length of a severity's name as it is shown, in characters.
 const MAX_SEVERITY: usize = 64;
-/// A response is cached for this multiple of the time that it took to compute, up to [`MAX_REUSE`].
+/// A response is cached for this many times as long as it took to compute, but at most for [`MAX_REUSE`].
 const REUSE_FACTOR: u32 = 10;
 const MAX_REUSE: Duration = Duration::from_secs(5);
-/// A group is late once the time since its last tick exceeds the sum of two intervals, the duration of its last
+/// A rule group is late once the time since its last evaluation exceeds the sum of two intervals, the duration of that
 /// evaluation, and this grace period.
 const GRACE_MS: i64 = 60_000;
 

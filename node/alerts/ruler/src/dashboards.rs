@@ -37,7 +37,7 @@ impl Ruler {
         })
     }
 
-    /// Decides on a request that commits nothing, using the state that this replica has applied.
+    /// Computes the result of a request that commits nothing, using the state that this replica has applied.
     fn decide_dashboards(&self, table: &Table, request: &Request) -> Result<Decision, ApiError> {
         off_worker(!matches!(request, Request::Get(..)), || {
             let stored = table.rows_with(&request.key_prefixes());

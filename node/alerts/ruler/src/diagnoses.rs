@@ -60,8 +60,8 @@ impl Diagnoses {
     }
 
     /// Returns a copy of the notification in which the annotations `diagnosis: auto` are removed. If possible, the
-    /// oldest firing alert that had this annotation gets a diagnosis instead. Returns `None` if no alert asks for a
-    /// diagnosis.
+    /// oldest firing alert that had this annotation gets the text of a diagnosis instead, and is moved to the front.
+    /// Returns `None` if no alert asks for a diagnosis.
     pub(crate) async fn fill_in(
         &self,
         tenant: &Arc<str>,
@@ -120,7 +120,8 @@ impl Diagnoses {
         if recent.len() >= MAX_OF_TENANT || of_name.count() >= MAX_OF_NAME {
             return None;
         }
-        // The diagnosis runs in its own task, because an attempt is polled only while it holds its CPU permits.
+        // The diagnosis runs in its own task, because the delivery attempt that awaits it is polled only while that
+        // attempt holds the permits that limit its CPU use (see `with_permits`).
         let task = tokio::spawn(diagnose(diagnoser, tenant.clone(), alert.clone(), now + MAX_WAIT));
         let text = task.map(|done| done.ok().flatten()).boxed().shared();
         recent.push(Recent {
@@ -161,7 +162,7 @@ mod tests {
 
     use super::*;
 
-    /// A diagnoser that counts its calls. It hangs or fails for alerts whose names say so.
+    /// A diagnoser that counts its calls. It hangs for alerts named `Hangs`, and fails for alerts named `Fails`.
     #[derive(Default)]
     struct Counting(AtomicUsize);
 
@@ -202,7 +203,7 @@ mod tests {
             Fixture { diagnoses, diagnoser }
         }
 
-        /// The annotations as they are sent.
+        /// Returns each alert's `diagnosis` annotation as it would be sent.
         async fn send(&self, tenant: &str, alerts: &[Alert]) -> Vec<Option<String>> {
             let notification = Notification {
                 id: String::new(),

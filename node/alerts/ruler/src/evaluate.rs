@@ -1,5 +1,6 @@
-//! Evaluates a *bundle*: rule groups of one tenant that are due together, each at its own tick. The groups go through
-//! their stages (see `plan.rs`) together, with one read and one write for each stage.
+//! Evaluates a *bundle*: rule groups of one tenant that are due together. Each group has its own *tick*, the time for
+//! which its evaluation is scheduled. The groups go through their stages (see `plan.rs`) together, with one read and
+//! one write for each stage.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -28,8 +29,8 @@ use crate::rule_step::{RuleStep, StepContext};
 /// How long a stage waits until its `ALERTS` samples are stored, so that users can query them. It waits only while
 /// storage is healthy.
 const ALERTS_WITHIN: Duration = Duration::from_millis(500);
-/// The number of `ALERTS` samples of one rule from which writing them is deferred, so that the notifications get the
-/// CPU first.
+/// If a rule has at least this many `ALERTS` samples and no later rule reads them, writing them is deferred, so that
+/// the notifications get the CPU first.
 const DEFERRED_FROM: usize = 10_000;
 /// How long a stage waits until the samples that later rules of its group may read are stored. This is longer than an
 /// election takes.
@@ -37,7 +38,8 @@ const RECORD_WITHIN: Duration = Duration::from_secs(3);
 /// The time that is added to `RECORD_WITHIN` for each sample that later rules may read.
 const WAIT_PER_SAMPLE: Duration = Duration::from_micros(100);
 
-/// Returns how long a stage waits for storage to accept this many samples that later rules may read.
+/// Returns how long a stage waits for storage to accept its samples. `samples` is the number of samples that later
+/// rules may read.
 fn longest_wait_for(samples: usize) -> Duration {
     RECORD_WITHIN + WAIT_PER_SAMPLE * u32::try_from(samples).unwrap_or(u32::MAX)
 }
@@ -49,7 +51,7 @@ pub(crate) struct Evaluator {
     pub(crate) lines: Arc<dyn LineApi>,
     pub(crate) recorder: Arc<dyn Recorder>,
     pub(crate) external: Arc<dyn ExternalAlerting>,
-    /// The most alerts of a rule.
+    /// The maximum number of alerts of one rule.
     pub(crate) max_alerts: usize,
     pub(crate) not_stored: Counter,
 }
@@ -106,8 +108,8 @@ impl Evaluator {
             for time_ms in step.times_ms() {
                 match step.query {
                     Expression::PromQl(query) => queries.push(version.query(query.clone(), time_ms)),
-                    // Don't scan for a group that was changed or deleted, because that would occupy a query slot for
-                    // nothing.
+                    // Don't scan log lines for a group that was changed or deleted, because the scan would occupy a
+                    // query slot for nothing.
                     Expression::LogQl(_) if version.is_obsolete.load(Ordering::Relaxed) => {
                         return Err(ApiError::new(ErrorCode::Canceled, "the group was changed"));
                     }
@@ -155,10 +157,11 @@ impl Evaluator {
     }
 
     /// Stores the samples of recording rules. If storage is full or doesn't respond, a group with alerting rules
-    /// continues without the samples. A group without alerting rules waits for the write, and fails if the write does.
+    /// continues without storing the samples. A group without alerting rules waits for the write, and fails if the
+    /// write fails.
     ///
-    /// A bundle of several groups never continues without its samples. It fails, so that each of its groups is retried
-    /// alone.
+    /// A bundle of several groups never continues without storing its samples. It fails, so that each of its groups is
+    /// retried alone.
     async fn record(
         &self,
         scope: &Scope,
@@ -242,9 +245,9 @@ impl Evaluator {
 
 /// Queues the rules' `ALERTS` samples for writing.
 ///
-/// If a later rule of the group reads them, this waits for the write, as it does for the samples of recording rules.
-/// Otherwise it waits only briefly, and only while storage is fast. A rule with very many samples that no later rule
-/// reads puts them into `deferred` instead of queueing them.
+/// If a later rule of the group reads these samples, the function waits for the write as long as it would for the
+/// samples of recording rules. Otherwise it waits only briefly, and only while storage is fast. If a rule has at least
+/// `DEFERRED_FROM` samples and no later rule reads them, they are put into `deferred` instead of being queued.
 async fn write_alerts(scope: &Scope, mut steps: Vec<&mut RuleStep<'_>>) {
     let (deferred, mut queued): (Vec<_>, Vec<_>) = steps
         .iter_mut()

@@ -1,4 +1,4 @@
-//! The rules group as a kind of Raft group.
+//! Defines the rules group as a `GroupKind`, so that nodes can run it as a Raft group.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +18,8 @@ pub static RULES_TABLE: TableSpec = TableSpec {
     group: RULES_GROUP,
     prefix: b"watch/",
     level: level::RULES,
-    // Alerting continues when the disk is nearly full, especially so that the alert about the full disk can be sent.
-    // The group's log stays small, because it is purged every minute.
+    // The group accepts writes even when the disk is nearly full, especially so that the alert about the full disk can
+    // be sent. The group's log stays small, because it is purged every minute.
     ignores_shortages: true,
     leader_lease: LEASE,
 };

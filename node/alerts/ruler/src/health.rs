@@ -39,8 +39,8 @@ pub(crate) async fn of_cluster(ruler: &Ruler) -> Option<String> {
     None
 }
 
-/// Returns the reason if the leader is configured not to evaluate rules. Only the leader knows that, so it writes the
-/// reason into the error of each rule.
+/// Returns the reason why alerting has stopped, if that is because the leader is configured not to evaluate rules. Only
+/// the leader knows its configuration, so it writes the reason into the error of each rule.
 pub(crate) fn of_rules(groups: &[LoadedGroup]) -> Option<String> {
     let mut rules = groups.iter().flat_map(|group| &group.rules);
     let rule = rules.find(|rule| rule.last_error.starts_with(NOT_EVALUATED))?;

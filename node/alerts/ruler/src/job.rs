@@ -1,4 +1,5 @@
-//! The input and the result of a rule group's evaluation, which the leader exchanges with the evaluator.
+//! The input and the result of a rule group's evaluation, which the leader exchanges with the evaluator. A *tick* is
+//! the time for which an evaluation is scheduled.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -31,7 +32,8 @@ pub(crate) struct Version {
     /// For each rule, the last error of writing its `ALERTS`.
     pub(crate) problems: Vec<Problem>,
     pub(crate) interval_ms: i64,
-    /// The query offset: how long before the tick the queries are evaluated and the samples are stamped.
+    /// The query offset: how long before the tick the queries are evaluated. The resulting samples get that earlier
+    /// timestamp too.
     pub(crate) offset_ms: i64,
     /// The parsed rules. They are planned at the first evaluation, so that the leader's loop doesn't wait for that.
     pub(crate) plan: OnceLock<Vec<Planned>>,
@@ -44,7 +46,8 @@ impl Version {
         Duration::from_millis(self.interval_ms.unsigned_abs()).max(MIN_TIMEOUT)
     }
 
-    /// How much longer the templates of a rule may run.
+    /// Returns how much longer the templates of a rule may run. Fails if the timeout has passed or this version is
+    /// obsolete.
     pub(crate) fn time_left(&self, started: Instant) -> Result<Duration, RuleError> {
         let left = self.timeout().checked_sub(started.elapsed());
         left.filter(|_| !self.is_obsolete.load(Ordering::Relaxed))
@@ -83,7 +86,8 @@ pub(crate) struct Job {
     pub(crate) may_be_slow: bool,
     /// Whether a rule may call a function that fits a baseline to the history of a series, which can be slow.
     pub(crate) may_fit: bool,
-    /// Whether a rule may wait for the store of the archive. `None` until the group is planned.
+    /// Whether a rule may read archived samples, and so may have to wait for the store. `None` until the group is
+    /// planned.
     pub(crate) reads_archive: Option<bool>,
     /// Before the evaluation, the outcome of each rule at the previous tick. The evaluation replaces these with the
     /// outcomes of this tick.
@@ -100,8 +104,8 @@ pub(crate) struct RuleOutcome {
     pub(crate) changes: Vec<AlertChange>,
     /// `ALERTS` samples whose write is deferred until the notifications are sent, because there are too many of them.
     pub(crate) deferred: Vec<Sample>,
-    /// A reservation of the additional memory that the new alerts take. It is held until the worker has charged them to
-    /// the tenant's account.
+    /// A reservation of the additional memory that the new alerts take. It is held until the tenant's `Worker` has
+    /// charged the alerts to the tenant's memory account.
     pub(crate) reservation: Option<Reservation>,
     /// The series that the rule wrote, or `None` if this leader hasn't evaluated the rule yet.
     pub(crate) written: Option<Written>,

@@ -12,7 +12,8 @@ use tokio::time::{Instant, timeout};
 /// How long to keep waiting for a read after its deadline, so that it can report why it has failed.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// Evaluates a metric query. An error means that the cluster can't answer at the moment.
+/// Evaluates a metric query. An `Err` means that the cluster can't answer at the moment. Failures of the query itself
+/// are returned in the result's `value`.
 pub(crate) async fn evaluate(
     lines: &dyn LineApi,
     tenant: &Arc<str>,

@@ -27,8 +27,9 @@ pub(crate) enum Message {
         /// `None` if the notification was delivered.
         failure: Option<(IntentState, String)>,
     },
-    /// Sent by a new leader. It succeeds if this node is not sending any notification, and otherwise fails with
-    /// `Overloaded`. Leaders of other releases rely on that code.
+    /// Asks whether a node has finished sending notifications. A new leader sends this message. It succeeds if the
+    /// receiving node is not sending any notification, and otherwise fails with `Overloaded`. Leaders of other releases
+    /// rely on that code.
     IsQuiet,
     /// Reports that the sender lost the leadership while it was evaluating these groups, but is still alive. So the
     /// unfinished evaluations must not count as crashes. This message needs format level 6.

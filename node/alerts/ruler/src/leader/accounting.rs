@@ -31,8 +31,8 @@ impl Worker {
             .set_used(of_rules.max(self.tenant.notifications.bytes()));
     }
 
-    /// Reserves the memory for routing the alerts that were loaded. Alerts of which a receiver was already notified get
-    /// their memory even if that exceeds the limit.
+    /// Reserves the memory for routing the alerts that were loaded. The memory for alerts that were already sent to a
+    /// receiver is reserved even if that exceeds the limit.
     pub(super) fn reserve_routing(&mut self) {
         let share_bytes = self.accounts.notifications.limit_bytes();
         let routed_bytes = self
@@ -48,7 +48,7 @@ impl Worker {
         };
     }
 
-    /// Updates the accounts, and limits the history and the routing to what the accounts allow.
+    /// Updates the accounts, and limits the history and the routing of alerts to the memory that the accounts allow.
     pub(super) fn settle_accounts(&mut self) {
         self.count_rules();
         self.count_alerts();

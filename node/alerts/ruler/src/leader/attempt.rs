@@ -21,8 +21,8 @@ use crate::send::once;
 
 /// How long it may take to find out whether this node still leads.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
-/// The lower and upper bound of an attempt's timeout. They apply if the integration has no `timeout`, in which case
-/// `group_interval` is used, as in Alertmanager.
+/// The lower and upper bound of an attempt's default timeout. If the integration has no `timeout`, the route's
+/// `group_interval` is used, as in Alertmanager, and is clamped to these bounds.
 const ATTEMPT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(600));
 
 /// A guard that marks a notification as being sent by this node, so that it isn't sent twice at once.
@@ -33,8 +33,8 @@ pub(super) struct SendGuard {
 }
 
 impl SendGuard {
-    /// Takes the guard, or returns `None` if this node is already sending the notification. That attempt may have begun
-    /// before the tenant's worker restarted.
+    /// Takes the guard, or returns `None` if this node is already sending the notification. That earlier attempt may
+    /// have begun before the tenant's worker restarted.
     pub(super) fn take(ruler: &Arc<Ruler>, tenant: &Arc<str>, id: &str) -> Option<SendGuard> {
         let key = (tenant.clone(), id.to_owned());
         let is_free = ruler.sending.lock().insert(key.clone());
@@ -89,14 +89,15 @@ pub(super) fn begin_all(
     }
 }
 
-/// Confirms the leadership, and returns a moment at which this node was certainly the leader.
+/// Confirms the leadership, and returns a moment at which this node was certainly the leader. Returns `None` if the
+/// leadership can't be confirmed.
 async fn confirm(leadership: &Leadership) -> Option<Instant> {
     let began = Instant::now();
     let is_current = leadership.log.catch_up(CONFIRM_TIMEOUT).await.is_ok();
     (is_current && leadership.log.lead_term() == Some(leadership.term)).then_some(began)
 }
 
-/// Keeps renewing the lease, and returns when it has expired.
+/// Keeps renewing the lease by confirming the leadership. Returns when `LEASE` has passed without a confirmation.
 async fn lease_ends(leadership: &Leadership, mut confirmed: Instant) {
     loop {
         sleep_until(confirmed + LEASE / 2).await;
@@ -154,8 +155,8 @@ impl Sending {
         }
     }
 
-    /// Reports the outcome to the worker. If the worker has ended, a delivery is reported to the current leader
-    /// instead. The guard is held until then.
+    /// Reports the outcome to the worker. If the worker ends before it has committed the outcome, a successful delivery
+    /// is reported to the current leader instead. The guard is held until the report is complete.
     async fn report(self, outcome: Option<Outcome>, results: &mpsc::UnboundedSender<AttemptResult>) {
         let Sending { turn, ticket, .. } = self;
         let is_delivered = outcome

@@ -1,8 +1,8 @@
 //! The backlog: alert changes that rules have produced and that wait to be routed. They are routed in slices of limited
 //! size.
 //!
-//! The backlog is only in memory. The alerts of the rules are stored, so a new leader can compare them with the alerts
-//! in the notification state, and route the difference.
+//! The backlog is only in memory. It needn't be stored, because the alerts of the rules are: a new leader compares them
+//! with the alerts in the notification state, and routes the difference. This is called *reconciliation*.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -26,7 +26,8 @@ pub(super) struct Backlog {
     /// reconciliation ends, each of them is resolved unless some rule still fires it.
     pub(super) unconfirmed: Vec<Labels>,
     pub(super) is_reconciling: bool,
-    /// Whether only a part of an evaluation's alerts has been routed.
+    /// Whether routing has stopped in the middle of a `Batch`, so that only some of an evaluation's alerts have been
+    /// routed.
     pub(super) is_within_batch: bool,
     /// For each label set, the number of firing rule alerts that have it. There can be more than one, because several
     /// rules can produce the same labels, and relabelling can make different labels equal.

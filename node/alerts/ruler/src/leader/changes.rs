@@ -24,7 +24,8 @@ use crate::tenant::{GroupName, Progress, config_bytes, read_config};
 /// The maximum size of a tenant's stored rules, regardless of the memory budget. It is needed because all of them may
 /// be committed in one change.
 const MAX_RULES_BYTES: usize = 64 << 20;
-/// The largest number of alerts in a change that is still small enough to run on the runtime's worker thread.
+/// The maximum number of alerts in a change that counts as small. A small change is handled directly on Tokio's worker
+/// thread.
 const FEW: usize = 100;
 
 /// The groups that a change affects, each with its new content, or with `None` if it is deleted.
@@ -133,7 +134,7 @@ impl Worker {
     }
 
     /// Protects the stored groups whose language is not in `languages`. A deletion of such a group is dropped from the
-    /// change. Replacing it by a group in another language is an error.
+    /// change. Replacing such a group by a group in a different language is an error.
     fn without_other_languages(
         &self,
         languages: &[Language],
@@ -157,7 +158,7 @@ impl Worker {
         Ok(own)
     }
 
-    /// The stored groups of a namespace, by name.
+    /// Returns the stored groups of a namespace, sorted by name.
     fn groups_of(&self, namespace: &str) -> impl Iterator<Item = (&GroupName, &RuleGroup)> + use<'_> {
         let first_of = |namespace| GroupName {
             namespace,
@@ -208,7 +209,7 @@ impl Worker {
 
     /// Fails if a value is too large for the formats that are allowed before the upgrade is finalised.
     pub(super) fn check_storable(&self, what: &str, value: &impl serde::Serialize) -> Result<(), ApiError> {
-        /// An allowance for the key of the row, which has the tenant and a name.
+        /// The bytes that are reserved for the row's key, which contains the tenant and a name.
         const KEY_BYTES: usize = 512;
         let max = self.leadership.committer.max_row_bytes() - KEY_BYTES;
         if stored_bytes(value) > max {
@@ -317,8 +318,9 @@ impl Worker {
         Ok(())
     }
 
-    /// Stores posted alerts. If the request exceeds a limit, those of its alerts that are already known are still
-    /// updated, because otherwise they would time out and resolve.
+    /// Stores posted alerts. If the request exceeds a limit, this returns an error but still updates the alerts that
+    /// are already known, because otherwise they would time out and resolve. In that case, an alert that would grow
+    /// keeps its old annotations and generator URL.
     fn put_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<RulerResponse, ApiError> {
         let checked = self.check_alerts(&alerts);
         if checked.is_err() {
@@ -413,8 +415,8 @@ impl Worker {
         if source.as_ref() == self.tenant.source.get(&()) {
             return Ok(RulerResponse::Done);
         }
-        // Refuse a configuration that the previous release can't read. A node of that release may still become the
-        // leader, and would then notify nobody.
+        // At format level 3, refuse a configuration that uses newer features. A node of an earlier release may still
+        // become the leader. It couldn't read the configuration, and would notify nobody.
         if self.leadership.log.formats() == Formats::Level3
             && let Some(source) = &source
             && let Some(feature) = newer_feature(&source.text, &source.templates)

@@ -67,7 +67,7 @@ impl Committer {
         }
     }
 
-    /// Commits rows. From format level 6 on the change is atomic, however large it is.
+    /// Commits rows. From format level 6 on, the change is atomic, however large it is.
     pub(super) async fn commit(&self, rows: Vec<Row>) -> Result<(), ApiError> {
         let part_bytes = self.log.max_entry_bytes() / PARTS_OF_ENTRY;
         if rows.is_empty() {
@@ -90,7 +90,8 @@ impl Committer {
     }
 
     /// Commits a large change as several independent entries, because format level 3 has no atomic change that spans
-    /// entries. A new leader repairs a change that is half done.
+    /// entries. A new leader repairs a change that is half done. A row that doesn't fit into an entry is deleted
+    /// instead of stored.
     async fn commit_in_turn(&self, rows: Vec<Row>) -> Result<(), ApiError> {
         let max = self.log.max_entry_bytes() - FRAME_BYTES;
         let mut entry = Vec::new();

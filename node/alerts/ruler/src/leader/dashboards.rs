@@ -16,7 +16,8 @@ use super::{CONFIRM_TIMEOUT, Leadership, MAX_CALLS};
 use crate::pools::{Account, Kind};
 use crate::ruler::Ruler;
 
-/// The most bytes per second that dashboards add to the log, which is purged only once a minute.
+/// The maximum number of bytes per second that dashboards add to the log. The rate is limited because the log is purged
+/// only once a minute.
 const MAX_BYTES_PER_SECOND: f64 = (2 << 20) as f64;
 
 /// The memory accounts of the tenants that have dashboards or annotations.
@@ -38,7 +39,8 @@ impl<'a> Accounts<'a> {
         Accounts { ruler, by_tenant }
     }
 
-    /// Decides on a change, and updates the tenant's account as if the change were already committed.
+    /// Computes the rows and the response of a change, and updates the tenant's account as if the change were already
+    /// committed.
     fn decide(&mut self, table: &Table, request: &Request) -> Result<Decision, ApiError> {
         let tenant = request.tenant();
         let known = self.by_tenant.remove(tenant);
@@ -79,7 +81,7 @@ pub(super) async fn commit_changes(leadership: Arc<Leadership>, table: Table) ->
         // Confirm the leadership first. A response that changes no rows commits nothing, so a deposed leader could
         // otherwise answer from stale rows.
         if leadership.log.catch_up(CONFIRM_TIMEOUT).await.is_err() || reply.is_closed() {
-            // Dropping the call makes its sender look for the leader again.
+            // Drop the call without a response. That makes its sender look for the leader again.
             continue;
         }
         let (rows, response) = match off_worker(true, || accounts.decide(&table, &request)) {
@@ -93,7 +95,7 @@ pub(super) async fn commit_changes(leadership: Arc<Leadership>, table: Table) ->
             continue;
         }
         leadership.committer.commit(rows).await?;
-        // The caller may have stopped waiting.
+        // A failed send is ignored, because the caller may have stopped waiting.
         let _ = reply.send(response);
         tokio::time::sleep(Duration::from_secs_f64(bytes as f64 / MAX_BYTES_PER_SECOND)).await;
     }

@@ -21,7 +21,8 @@ struct Write {
     problem: Problem,
 }
 
-/// The samples of a tenant that wait to be queued. There is at most one evaluation of each rule among them.
+/// A tenant's deferred samples, which haven't been queued for writing yet. They come from at most one evaluation of
+/// each rule.
 pub(super) struct DeferredSamples {
     series: AlertSeries,
     writes: Vec<Write>,

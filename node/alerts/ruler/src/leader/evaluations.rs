@@ -24,7 +24,8 @@ pub(super) struct Evaluations {
     pub(super) running: JoinSet<Evaluated>,
     pub(super) series: AlertSeries,
     pub(super) deferred: DeferredSamples,
-    /// The size of each rule's alerts. `active_bytes` is their sum.
+    /// The size of each rule's alerts, keyed by the group and the rule's position in it. `active_bytes` is the sum of
+    /// these sizes.
     pub(super) bytes: HashMap<(GroupName, u32), usize>,
     pub(super) active_bytes: usize,
     /// Whether the metrics of failing rules and suspended groups are out of date.

@@ -45,9 +45,9 @@ use crate::message::Call;
 use crate::succession::Succession;
 use crate::{Ruler, rows};
 
-/// How long an election may take to be confirmed.
+/// The timeout for confirming that this node is the leader.
 pub(crate) const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
-/// The most changes of one tenant that may wait for its worker.
+/// The maximum number of changes of one tenant that may wait for its worker.
 const MAX_CALLS: usize = 256;
 
 /// What the workers of one term share.

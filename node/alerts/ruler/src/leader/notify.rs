@@ -44,7 +44,7 @@ impl Worker {
         self.enqueue(self.tenant.notifications.open_intents());
     }
 
-    /// Cancels the claimed attempts that an acknowledgement or an override has made unnecessary.
+    /// Cancels the claimed attempts (see `claim_attempts`) that an acknowledgement or an override has made unnecessary.
     pub(super) fn cancel_needless(&self) {
         self.outbox.cancel(|id| self.is_needless(id));
     }
@@ -54,8 +54,8 @@ impl Worker {
         self.tenant.notifications.is_needless(id, context)
     }
 
-    /// Marks the notifications that are due as being sent, and returns their attempts. These begin after the next
-    /// commit.
+    /// *Claims* the notifications that are due, which means marking them as being sent. Returns the attempts to send
+    /// them, which begin after the next commit.
     pub(super) fn claim_attempts(&mut self) -> Vec<Sending> {
         if !self.outbox.held.is_empty() && *self.leadership.handed_over.borrow() {
             let held = std::mem::take(&mut self.outbox.held);

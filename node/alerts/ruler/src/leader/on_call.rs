@@ -1,4 +1,4 @@
-//! Adds and ends overrides, and keeps the links of calendars.
+//! Adds and ends on-call overrides, and maintains the links to people's calendars.
 
 use quorate_alerting::notify::Override;
 use quorate_api::ApiError;
@@ -13,7 +13,7 @@ use super::worker::Worker;
 
 const MAX_OVERRIDES: usize = 1_000;
 /// How long overrides are kept after their end, unless they are removed earlier to make room for new ones. Calendars
-/// reach equally far into the past.
+/// show the same length of time into the past.
 const KEEP_MS: i64 = 31 * DAY_MS;
 
 fn not_found(what: String) -> ApiError {

@@ -9,7 +9,7 @@ use quorate_notifier::Outcome;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-/// The most concurrent attempts to one integration.
+/// The maximum number of concurrent attempts to one integration.
 const MAX_OF_QUEUE: usize = 64;
 /// The maximum number of concurrent attempts of a tenant. An integration may always run one attempt, even beyond this
 /// limit.
@@ -40,7 +40,7 @@ pub(super) struct AttemptResult {
     pub(super) ticket: QueuedNotification,
     /// The outcome, or `None` if nothing was sent because the leadership wasn't confirmed or the attempt was cancelled.
     pub(super) outcome: Option<Outcome>,
-    /// Signalled when the outcome is committed.
+    /// Signalled when the outcome has been committed.
     pub(super) noted: oneshot::Sender<()>,
 }
 
@@ -55,8 +55,8 @@ impl<const COUNT: usize> Default for Threads<COUNT> {
 
 #[derive(Default)]
 struct Queue {
-    /// The waiting notifications by topic. Topics are served round-robin, so that one alert doesn't wait behind a storm
-    /// of another alert.
+    /// The waiting notifications, keyed by their `topic`. Topics are served round-robin, so that one alert doesn't wait
+    /// behind a storm of another alert.
     by_topic: BTreeMap<String, VecDeque<QueuedNotification>>,
     last_topic: String,
     running: usize,
@@ -92,13 +92,13 @@ pub(super) struct Outbox {
     pub(super) held: Vec<String>,
     pub(super) results: mpsc::UnboundedReceiver<AttemptResult>,
     pub(super) reporter: mpsc::UnboundedSender<AttemptResult>,
-    /// The cancellation token of each claimed attempt, by the id of its notification. A cancelled attempt doesn't begin
-    /// to send.
+    /// The cancellation token of each claimed attempt, keyed by the id of its notification. An attempt is *claimed*
+    /// once its notification is marked as being sent. A cancelled attempt doesn't begin to send.
     pub(super) claimed: HashMap<String, CancellationToken>,
     /// Cancelled when the worker ends.
     ended: CancellationToken,
     queues: HashMap<IntegrationId, Queue>,
-    /// The notifications that wait for a retry, by the time of their next attempt.
+    /// The notifications that wait for a retry, sorted by the time of their next attempt.
     later: BTreeSet<(i64, QueuedNotification)>,
     running: usize,
     threads: Threads<2>,
@@ -204,8 +204,8 @@ impl Outbox {
         }
     }
 
-    /// Records the end of an attempt. `is_up` says whether the receiver works. No further attempt is made to it before
-    /// `pause_until_ms`.
+    /// Records the end of an attempt. `is_up` says whether the integration works. No further attempt is made to the
+    /// integration before `pause_until_ms`.
     pub(super) fn ended(
         &mut self,
         integration_id: &IntegrationId,
@@ -236,8 +236,8 @@ impl Outbox {
         self.running > 0
     }
 
-    /// Returns when the next attempt is due, in Unix milliseconds. The end of a running attempt can make one due
-    /// earlier.
+    /// Returns when the next attempt is due, in Unix milliseconds. When a running attempt ends, another may become due
+    /// before that time.
     pub(super) fn next_ms(&self) -> Option<i64> {
         let queues = self.queues.values().filter(|queue| queue.has_room(self.running));
         let later = self.later.first().map(|(at_ms, _)| *at_ms);

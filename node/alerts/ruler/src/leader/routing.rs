@@ -108,7 +108,8 @@ impl Worker {
         };
         let behind = self.backlog.len;
         self.with_notifications(|notifications, context| {
-            // The event isn't recorded if the rest of the backlog would push it out of the history anyway.
+            // The alert's event isn't recorded if the events of the rest of the backlog would push it out of the
+            // history anyway.
             let is_noted = transition == Transition::Changed || behind <= context.max_events;
             let max_events = if is_noted { context.max_events } else { 0 };
             notifications.put(

@@ -25,9 +25,9 @@ use crate::transition::{AlertChange, Transition, changes};
 
 /// A group is suspended after this many evaluations in a row during which the leader died.
 const MAX_UNFINISHED: u32 = 3;
-/// How long a tick may be postponed, for example during an election, before its rules show the error.
+/// How long an evaluation may be postponed, for example during an election, before its rules show the error.
 const QUIET_FOR_MS: i64 = 2_000;
-/// The longest error of a rule, in bytes.
+/// The maximum length of a rule's error message, in bytes.
 const MAX_ERROR_BYTES: usize = 2_000;
 /// The row of a rule with more alerts than this counts as large.
 const MANY_ALERTS: usize = 500;
@@ -35,7 +35,8 @@ const MANY_ALERTS: usize = 500;
 /// Groups that are evaluated together.
 pub(super) struct Bundle {
     jobs: Vec<Job>,
-    /// The permit from `Leadership::suspects`. A bundle holds it if its group is close to being suspended.
+    /// The permit from `Leadership::suspects`. A bundle holds it if one more unfinished evaluation would suspend its
+    /// group.
     suspect: Option<OwnedSemaphorePermit>,
 }
 
@@ -119,9 +120,9 @@ impl Worker {
     }
 
     /// Takes the groups that are due, and counts their evaluations as unfinished. That count has to be committed before
-    /// they start.
+    /// the evaluations start, so that the next leader sees it if an evaluation crashes this node.
     pub(super) fn take_due(&mut self) -> Vec<Bundle> {
-        // No tick begins until the alerts of the previous one are routed.
+        // No evaluation begins until the alerts of the previous evaluations are routed.
         if self.backlog.len() > 0 {
             return Vec::new();
         }
@@ -159,9 +160,10 @@ impl Worker {
             && self.unfinished(&job.version.name) + 1 < MAX_UNFINISHED
     }
 
-    /// Handles a group that may not be bundled with others. The group is suspended if it has no attempt left, or if
-    /// this node doesn't evaluate rules. Otherwise it is on its last attempt, and runs alone. If another such group is
-    /// running, it is postponed.
+    /// Handles a group that must not be bundled with others. The group is suspended if it has `MAX_UNFINISHED`
+    /// unfinished evaluations, or if this node doesn't evaluate rules. Otherwise this is its last chance before
+    /// suspension, and it runs in a bundle of its own. If another group is already running its last chance, this group
+    /// is postponed.
     fn alone(&mut self, job: Job) -> Option<Bundle> {
         let ruler = self.leadership.ruler.clone();
         let name = &job.version.name;
@@ -245,8 +247,8 @@ impl Worker {
         }
     }
 
-    /// Records that an evaluation has ended without a result, but did not crash its node. It no longer counts as
-    /// unfinished, and a suspended group is resumed.
+    /// Records that an evaluation has ended without a result, but did not crash its node. The evaluation no longer
+    /// counts as unfinished, and the group is resumed if it was suspended.
     pub(super) fn survived(&mut self, name: &GroupName) {
         match self.unfinished(name) {
             0 | 1 => drop(self.tenant.unfinished.remove(name)),
@@ -256,7 +258,7 @@ impl Worker {
         self.evaluations.are_metrics_old = true;
     }
 
-    /// Applies the results of a tick to the state.
+    /// Applies the results of an evaluation to the tenant's state.
     fn count(&mut self, job: Job) {
         self.leadership.ruler.metrics.tick(&job, self.now_ms());
         let version = &job.version;
@@ -301,8 +303,8 @@ impl Worker {
         }
     }
 
-    /// Logs and counts the templates that failed. As in Prometheus, the error of a template becomes its text and leaves
-    /// the rule healthy.
+    /// Logs and counts the templates that failed. As in Prometheus, a failed template expands to its error message, and
+    /// the rule stays healthy.
     fn count_broken_templates(&self, rule: &Rule, changes: &[AlertChange]) {
         let alerts = changes
             .iter()
@@ -323,7 +325,7 @@ impl Worker {
         }
     }
 
-    /// Sets the alerts of a rule, and returns those that it had.
+    /// Sets the alerts of a rule, and returns the rule's previous alerts.
     fn set_active(&mut self, key: (GroupName, u32), alerts: Arc<[ActiveAlert]>) -> Arc<[ActiveAlert]> {
         let before = self.tenant.active.get(&key).cloned().unwrap_or_default();
         if Arc::ptr_eq(&before, &alerts) {
@@ -383,15 +385,16 @@ impl Worker {
         } else {
             self.tenant.progress.remove(name);
         }
-        // The stale markers are stamped one millisecond later, because a tick may already have written samples for the
-        // current millisecond.
+        // The stale markers are stamped one millisecond after the current query time, because an evaluation may already
+        // have written samples for that time.
         let end_ms = self.now_ms() + 1 - self.leadership.ruler.query_offset_ms(old);
         for (identity, (rule, alerts, written)) in left {
             let ends = written
                 .iter()
                 .flat_map(|written| written.iter())
                 .map(|labels| (end_ms, stale_marker(labels)));
-            // If this fails, the series disappear only after the lookback period of queries.
+            // The result of the write is ignored. If it fails, the series still disappear, but only after the lookback
+            // period of queries.
             drop(self.evaluations.series.write(ends.collect(), Default::default()));
             self.deleted(identity, old, rule, &alerts);
         }

@@ -1,5 +1,7 @@
 //! The worker loop of one tenant. Each round takes the inputs, does a slice of the pending work, and commits. Only then
 //! does it respond or send anything (ALR-1).
+//!
+//! To *flush* alerts means here, as in Alertmanager, to decide on the notifications of the alert groups that are due.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -67,7 +69,7 @@ pub(super) struct Worker {
 #[derive(Default)]
 pub(super) struct Uncommitted {
     responses: Vec<(oneshot::Sender<Reply>, Reply)>,
-    /// The attempts that wait for their outcome to be committed.
+    /// The channels of finished attempts, which are signalled once the attempts' outcomes are committed.
     pub(super) noted: Vec<oneshot::Sender<()>>,
     /// The evaluations to pass on to the tenant's own Alertmanagers.
     pub(super) rule_alerts: Vec<RuleAlerts>,
@@ -206,7 +208,7 @@ impl Worker {
         self.leadership.ruler.clock.now_ms()
     }
 
-    /// Changes the tenant's notifications.
+    /// Calls `change` with the tenant's notification state and the current context.
     pub(super) fn with_notifications<T>(
         &mut self,
         change: impl FnOnce(&mut Notifications, Context<'_>) -> T,
@@ -268,7 +270,7 @@ impl Worker {
         if *self.leadership.handed_over.borrow() {
             uncommitted.responses.append(&mut self.after_handover);
         }
-        // A caller may have stopped waiting.
+        // Failed sends are ignored, because a caller may have stopped waiting.
         for (reply, response) in uncommitted.responses {
             let _ = reply.send(response);
         }
@@ -301,8 +303,9 @@ impl Worker {
             .then_some(FEW.min(self.slice))
     }
 
-    /// Resumes escalations once the rules that have alerts have caught up. Those rules may have missed ticks before the
-    /// takeover, or while a restored cluster wasn't yet resumed, and an alert may have ended in those ticks.
+    /// Resumes escalations once the rules that have alerts have caught up, or after `MAX_CATCH_UP_MS`. Escalations wait
+    /// because those rules may have missed evaluations before the takeover, or while a restored cluster wasn't yet
+    /// resumed, and an alert may have ended during that time.
     fn follow_catch_up(&mut self, is_quiet: bool) {
         let now_ms = self.now_ms();
         if is_quiet {
