@@ -136,7 +136,7 @@ pub(crate) fn is_read(request: &RulerRequest) -> bool {
     )
 }
 
-/// A change for the leader.
+/// A request to the leader to make a change, with the channel for its response.
 pub(crate) struct Call {
     pub(crate) message: Message,
     pub(crate) reply: oneshot::Sender<Result<RulerResponse, ApiError>>,

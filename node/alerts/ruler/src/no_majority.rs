@@ -18,7 +18,7 @@ use crate::tenant::Tenant;
 
 /// How often the majority is probed, and how long it may take to respond.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// How long an attempt to deliver may take, and the pause before the next one.
+/// The timeout of an attempt to deliver, and also the pause before the next attempt.
 const RETRY: Duration = Duration::from_secs(30);
 /// The maximum number of alert names in the notification's text.
 const MAX_NAMES: usize = 20;
@@ -29,14 +29,15 @@ struct Notice {
     notification: Notification,
 }
 
-/// Sends `QuorateNoMajority` once per outage, when this node has been unable to reach a majority for `after`.
+/// Sends the alert `QuorateNoMajority` once per outage, when this node has been unable to reach a majority for the
+/// duration `after`.
 pub(crate) async fn notify_of_lost_majorities(ruler: &Ruler, (table, log): &LocalReplica, after: Duration) {
     loop {
         sleep(CHECK_INTERVAL).await;
         let mut due = Instant::now() + after;
         let mut unsent: Option<Vec<Notice>> = None;
-        // A replica that is joining or has left doesn't count as evidence of an outage. It knows of no leader even if
-        // the group has one.
+        // The loop ends if this replica is joining or has left the group. Such a replica knows of no leader even if the
+        // group has one, so it can't detect an outage.
         while !ruler.is_quiet() && log.serves_stale_reads() && log.catch_up(CHECK_INTERVAL).await.is_err() {
             if Instant::now() >= due {
                 let unsent = unsent.get_or_insert_with(|| {

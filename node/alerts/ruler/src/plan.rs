@@ -1,7 +1,7 @@
 //! Prepares a rule group for evaluation: parses its rules, and divides them into stages.
 //!
-//! A rule sees what the rules before it recorded at the same tick, but nothing that the rules after it record. All
-//! queries of a stage run together, and then all its samples are written together. So the number of writes is the
+//! A rule sees what the rules before it recorded in the same evaluation, but nothing that the rules after it record.
+//! All queries of a stage run together, and then all its samples are written together. So the number of writes is the
 //! length of the group's longest chain of dependent rules.
 
 use std::collections::HashMap;
@@ -125,7 +125,7 @@ fn may_read_alerts(planned: &Planned, rule: &Rule) -> bool {
     selectors.any(|selector| ALERT_METRICS.iter().any(|metric| may_select(selector, metric)))
 }
 
-/// Whether the matchers of a selector admit the name `metric`.
+/// Whether a selector's matchers on `__name__` all match `metric`.
 fn may_select(selector: &[Matcher], metric: &str) -> bool {
     let mut names = selector.iter().filter(|matcher| matcher.name() == "__name__");
     names.all(|matcher| matcher.matches(metric))
@@ -153,8 +153,8 @@ pub(crate) fn regex_bytes(group: &RuleGroup) -> usize {
     group.rules.iter().map(of_rule).sum()
 }
 
-/// Whether an expression or a template may call a function for which `is` holds. The check is cheap, because nothing is
-/// parsed.
+/// Whether an expression or a template may call a function that the predicate `is` accepts. The check is cheap, because
+/// nothing is parsed.
 pub(crate) fn may_call(text: &str, is: fn(&FunctionSpec) -> bool) -> bool {
     FUNCTIONS.iter().filter(|function| is(function)).any(|function| {
         let mut rests = text.split(function.name).skip(1);
@@ -173,7 +173,8 @@ pub(crate) fn may_fit(group: &RuleGroup) -> bool {
     texts.any(|text| may_call(text, FunctionSpec::has_baseline))
 }
 
-/// Returns the metrics that a query reads, or `None` if it may read any.
+/// Returns the names of the metrics that a query reads, or `None` if a selector doesn't restrict the name to a fixed
+/// list.
 fn metrics_read(query: &ParsedQuery) -> Option<Vec<&str>> {
     let mut metrics = Vec::new();
     for selector in query.expr.reads() {

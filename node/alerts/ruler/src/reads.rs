@@ -18,19 +18,19 @@ use crate::rows::{self, Kind};
 use crate::tenant::{Tenant, listed};
 use crate::{Ruler, send};
 
-/// How long a receiver may take to answer a test.
+/// How long a receiver may take to respond to a test notification.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// The size above which a read needs a permit. A response takes about seven times as much memory as the bytes that were
-/// read, and nothing else limits how many reads run at once.
+/// The size of the rows above which a read needs a permit from `Ruler::large_responses`. A response takes about seven
+/// times as much memory as the bytes that were read, and nothing else limits how many reads run at once.
 const LARGE_BYTES: usize = 64 << 10;
 /// How long a large read waits for its permit.
 const MAX_PERMIT_WAIT: Duration = Duration::from_secs(10);
-/// The memory that a tenant's lists take for each byte that is read. About six lists are built or serialised at once,
-/// and each takes seven times the bytes that it reads.
+/// The memory that a tenant's list responses, such as lists of alerts, take for each byte of rows that is read. About
+/// six lists are built or serialised at once, and each takes seven times the bytes that it reads.
 const LIST_MEMORY_PER_READ_BYTE: u64 = 42;
 
-/// Informs the node's memory budget of a list that is built from `read_bytes`, so that the list's memory doesn't make
-/// the budget refuse writes.
+/// Informs the node's memory budget of a list response that is built from `read_bytes` of rows, so that the list's
+/// memory doesn't make the budget refuse writes. Lists of at most `LARGE_BYTES` are ignored.
 pub(crate) fn note_list(ruler: &Ruler, read_bytes: usize) {
     if read_bytes > LARGE_BYTES {
         ruler
@@ -211,7 +211,8 @@ fn loaded_groups(ruler: &Ruler, tenant: &Tenant) -> Vec<LoadedGroup> {
             LoadedGroup {
                 namespace: name.namespace.clone(),
                 interval_ms: ruler.interval_ms(group),
-                // Before a group's first evaluation, `progress.last_tick_ms` isn't the time of a real tick.
+                // Report 0 before a group's first evaluation, because `progress.last_tick_ms` then isn't the time of a
+                // real evaluation.
                 last_tick_ms: if progress.rules.is_empty() {
                     0
                 } else {

@@ -28,7 +28,7 @@ const LARGE_SHARE: usize = 32;
 /// doesn't suppress the alerts of other rules.
 const SMALL_BYTES: usize = 16 << 10;
 /// A rule's alerts may grow by `1 / STEADY_SHARE` of their size even while another tenant has an alert storm. This is
-/// needed because their texts contain values, so their size varies a little from tick to tick.
+/// needed because their texts contain sample values, so their size varies a little between evaluations.
 const STEADY_SHARE: usize = 64;
 
 /// The error for a `query` in a template whose result has a type that templates can't use.
@@ -44,7 +44,8 @@ pub(crate) struct RuleStep<'a> {
     pub(crate) planned: &'a Planned,
     pub(crate) query: &'a Expression,
     pub(crate) tick_ms: i64,
-    /// The previous tick, if its query has to be run again to find the series that need a stale marker.
+    /// The time of the previous evaluation, if its query has to be *replayed* (run again) to find the series that need
+    /// a stale marker.
     pub(crate) replay_ms: Option<i64>,
     pub(crate) may_be_repeat: bool,
     pub(crate) done: &'a mut RuleOutcome,
@@ -57,7 +58,8 @@ impl RuleStep<'_> {
         self.version.group.rules[self.at].kind == RuleKind::Alerting
     }
 
-    /// Returns the times of the rule's queries: that of the replay, if any, and that of the tick.
+    /// Returns the times at which the rule's query is run: the time of the replay, if there is one, and then that of
+    /// the current evaluation. Both are shifted by the query offset.
     pub(crate) fn times_ms(&self) -> Vec<i64> {
         let ticks = self.replay_ms.into_iter().chain([self.tick_ms]);
         ticks.map(|tick_ms| tick_ms - self.version.offset_ms).collect()
@@ -69,7 +71,7 @@ impl RuleStep<'_> {
 pub(crate) struct StepContext<'a> {
     pub(crate) queries: &'a dyn RuleQueries,
     pub(crate) lines: &'a dyn LineApi,
-    /// The most alerts of a rule.
+    /// The maximum number of alerts of one rule.
     pub(crate) max_alerts: usize,
 }
 
@@ -113,8 +115,8 @@ impl StepContext<'_> {
             if size.made == 0 {
                 return Ok(());
             }
-            // Extrapolate, so that an oversized rule fails early. If many rules each grew to the limit before they
-            // failed, together they would take many times the limit.
+            // Extrapolate the total size from the alerts that were built so far, so that an oversized rule fails early.
+            // If many rules each grew to the limit before they failed, together they would take many times the limit.
             let is_large = size.bytes > *limit_bytes / LARGE_SHARE;
             let bytes = if is_large {
                 size.bytes / size.made * size.alerts
@@ -203,8 +205,8 @@ impl StepContext<'_> {
     }
 }
 
-/// Returns the samples of a tick. They are preceded by stale markers for the series that were `written` at the previous
-/// tick and are absent now.
+/// Returns the samples of an evaluation. They are preceded by stale markers for the series that were `written` by the
+/// previous evaluation and are absent now. Also updates `written` to the current series.
 fn with_stale_markers(samples: Vec<RuleResult>, written: &mut Written, time_ms: i64) -> Vec<Sample> {
     let mut all = Vec::new();
     let series = || samples.iter().map(|sample| &sample.labels);
@@ -224,7 +226,7 @@ pub(crate) fn bytes_of(alerts: &[ActiveAlert], link_bytes: usize) -> usize {
     alerts.iter().map(|alert| alert.bytes() + link_bytes).sum()
 }
 
-/// The sample that ends a series.
+/// Returns a stale marker for the series with these labels.
 pub(crate) fn stale_marker(labels: &Labels) -> RuleResult {
     RuleResult {
         labels: labels.clone(),

@@ -29,7 +29,7 @@ use crate::slots::Slots;
 /// Critical alerts may exceed a tenant's memory limit for routing by `1 / ROUTED_PER_CRITICAL` of the limit.
 const ROUTED_PER_CRITICAL: usize = 8;
 
-/// The most changes that wait for the leader's loop.
+/// The maximum number of changes that may wait for the leader's loop.
 const MAX_CALLS: usize = 256;
 /// The queue that limits how many large responses are built at a time.
 const LARGE_RESPONSES: QueueOptions = QueueOptions {
@@ -41,7 +41,8 @@ const LARGE_RESPONSES: QueueOptions = QueueOptions {
 /// The ruler's settings and limits.
 #[derive(Debug, Clone)]
 pub struct RulerOptions {
-    /// The external URL of the web UI. Tenants other than the default one are below `/tenants/`.
+    /// The external URL of the web UI. For a tenant other than the default one, `/tenants/` and the tenant's name are
+    /// appended.
     pub external_url: Arc<str>,
     /// The interval of rule groups that set none, in milliseconds.
     pub evaluation_interval_ms: i64,
@@ -51,7 +52,7 @@ pub struct RulerOptions {
     pub logql_query_offset_ms: i64,
     /// The memory budget of the node. The state of all tenants may take a part of it.
     pub memory: Arc<MemoryBudget>,
-    /// The most rules of a tenant.
+    /// The maximum number of rules of one tenant.
     pub max_rules: usize,
     /// The maximum number of alerts of one rule. It also limits the alerts that clients post for one tenant.
     pub max_alerts: usize,
@@ -61,15 +62,15 @@ pub struct RulerOptions {
     pub max_routed: usize,
     /// Whether this node evaluates rules when it leads.
     pub evaluates_rules: bool,
-    /// The most silences of a tenant.
+    /// The maximum number of silences of one tenant.
     pub max_silences: usize,
-    /// The most events that are kept for a tenant.
+    /// The maximum number of events that are kept for one tenant.
     pub max_events: usize,
     /// The maximum number of PromQL groups that are evaluated at once. Each tenant has one more slot of its own.
     pub max_concurrent: usize,
     /// The maximum number of LogQL groups that are evaluated at once. Each tenant has one more slot of its own.
     pub max_concurrent_logql: usize,
-    /// How long this node must be without a majority before it sends `QuorateNoMajority`.
+    /// How long this node must be without a majority before it sends `QuorateNoMajority`. `None` disables that alert.
     pub no_majority_after: Option<Duration>,
     /// The base of relative paths in configurations.
     pub folder: PathBuf,
@@ -88,9 +89,9 @@ pub struct Ruler {
     pub(crate) calls: mpsc::Sender<Call>,
     /// The receiving end of `calls`, until [`Ruler::run`] takes it.
     pub(crate) inbox: Mutex<Option<mpsc::Receiver<Call>>>,
-    /// Where changes of dashboards go while this node leads.
+    /// The channel that receives changes of dashboards while this node leads.
     pub(crate) dashboard_inbox: Mutex<Option<mpsc::Sender<DashboardCall>>>,
-    /// The notifications that this node is sending, by tenant and id.
+    /// The notifications that this node is sending, each given as its tenant and its id.
     pub(crate) sending: Mutex<HashSet<(Arc<str>, String)>>,
     pub(crate) pools: Arc<Pools>,
     pub(crate) slots: Slots,
@@ -209,8 +210,8 @@ impl Ruler {
         }
     }
 
-    /// Returns a rule group's query offset: how long before each tick its queries are evaluated and its samples are
-    /// stamped.
+    /// Returns a rule group's query offset: how long before the scheduled time of an evaluation its queries are
+    /// evaluated. The resulting samples get that earlier timestamp too.
     pub(crate) fn query_offset_ms(&self, group: &RuleGroup) -> i64 {
         group.query_offset_ms.unwrap_or(match group.language {
             Language::PromQl => self.options.query_offset_ms,

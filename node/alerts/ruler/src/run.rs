@@ -130,7 +130,7 @@ impl Ruler {
                     tokio::time::sleep(RETRY).await;
                 }
             }
-            // Dropping a call makes its sender look for the leader again.
+            // Drop the waiting calls without a response. That makes their senders look for the leader again.
             while calls.try_recv().is_ok() {}
         }
     }

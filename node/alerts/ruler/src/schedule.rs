@@ -1,4 +1,5 @@
-//! Which rule groups are evaluated when, and which of them together.
+//! Decides when each rule group is evaluated, and which groups are evaluated together, as a *bundle*. A *tick* is a
+//! time for which a group's evaluation is scheduled.
 //!
 //! Enforces ALR-6.
 
@@ -18,16 +19,16 @@ use crate::tenant::{GroupName, Tenant};
 
 /// How far back missed ticks are still evaluated.
 const MAX_BEHIND_MS: i64 = 30 * 60_000;
-/// The longest gap after which missed ticks are still evaluated. After a longer gap, such as a jump of the clock, they
-/// are all skipped, because they would only delay the current tick.
+/// If a group is further behind than this, such as after a jump of the clock, only its newest tick is evaluated. The
+/// older ticks are skipped even if they are within `MAX_BEHIND_MS`, because they would only delay the newest one.
 const MAX_GAP_MS: i64 = 24 * 3_600_000;
 /// The number of intervals by which slow evaluations may delay a group before it skips ticks. Each evaluation adds at
 /// most one interval to that delay, so a single failover causes no skipping.
 const MAX_LOST_INTERVALS: i64 = 3;
 /// The shortest time between two attempts at a tick that the cluster couldn't evaluate.
 const RETRY_MS: i64 = 250;
-/// The maximum total duration of the groups in one bundle, judging by their last ticks. A group that takes longer than
-/// this is evaluated alone, so that it delays no other group.
+/// The maximum total duration of the groups in one bundle, judging by their last evaluations. A group that takes longer
+/// than this is evaluated alone, so that it delays no other group.
 const BUNDLE_US: u64 = 250_000;
 /// A group whose last tick took longer than this counts as slow. A slow LogQL group needs an additional slot (see
 /// `slots.rs`).
@@ -185,7 +186,7 @@ impl Schedule {
         }
     }
 
-    /// When the next group is due, Unix milliseconds.
+    /// Returns when the next group is due, in Unix milliseconds.
     pub(crate) fn next_ms(&self) -> Option<i64> {
         self.0.values().filter_map(Scheduled::due_ms).min()
     }
@@ -197,7 +198,7 @@ impl Schedule {
     }
 
     /// Returns the groups that are due, in bundles. Each of these groups counts as busy until [`Schedule::done`] is
-    /// called for it or it is postponed.
+    /// called for it, or until it is postponed or suspended.
     pub(crate) fn take_due(
         &mut self,
         ruler: &Ruler,
@@ -226,9 +227,12 @@ impl Schedule {
                 .into_iter()
                 .flat_map(|progress| &progress.rules);
             let took_us: u64 = last.map(|(_, took_us)| took_us).sum();
-            // These groups are evaluated alone, so that they can't hold up other groups. A new group may be slow, and a
-            // group that failed may need a shard that the others don't need. A scan of lines is slow whenever many
-            // lines arrive, and a read of the archive is slow whenever the store hangs.
+            // The following groups are evaluated alone, so that they can't hold up other groups:
+            // * A new group, which may be slow.
+            // * A group that is being retried, which may need a shard that the others don't need.
+            // * A group that was slow at its last tick, or that may fit baselines.
+            // * A group that may read the archive, which is slow whenever the store hangs.
+            // * A LogQL group, whose scan is slow whenever many lines arrive.
             if job.last_tick_ms.is_none()
                 || group.retry_at_ms.is_some()
                 || took_us > BUNDLE_US
@@ -250,7 +254,8 @@ impl Schedule {
         bundles
     }
 
-    /// Records a completed evaluation. Returns `false` if it doesn't count, because the group was changed meanwhile.
+    /// Records a completed evaluation. Returns `false` if its result must be discarded, because the group was changed
+    /// or deleted meanwhile.
     pub(crate) fn done(&mut self, ruler: &Ruler, job: &Job) -> bool {
         let Some(group) = self.release(job) else {
             return false;
@@ -276,7 +281,7 @@ impl Schedule {
     }
 
     /// Schedules a retry of a tick for which the cluster couldn't respond. Returns for how many milliseconds the tick
-    /// has been postponed, or `None` if the group was changed meanwhile.
+    /// has been postponed so far, or `None` if the group was changed or deleted meanwhile.
     pub(crate) fn postpone(&mut self, ruler: &Ruler, job: &Job) -> Option<i64> {
         let group = self.release(job)?;
         let now_ms = ruler.clock.now_ms();

@@ -7,12 +7,12 @@ use quorate_notifier::{Attempt, Outcome};
 
 use crate::Ruler;
 
-/// An id for a notification.
+/// Returns a new random id for a notification.
 pub(crate) fn new_id() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
 
-/// Makes one attempt, and counts it.
+/// Makes one attempt to deliver a notification, and counts the attempt in the metrics.
 pub(crate) async fn once(
     ruler: &Ruler,
     config: &NotifyConfig,

@@ -1,4 +1,5 @@
-//! The slots in which rule groups are evaluated.
+//! Limits how many rule groups are evaluated at once. An evaluation has to hold a *slot*, which is a permit of a fair
+//! queue.
 //!
 //! Enforces ALR-6.
 
@@ -67,8 +68,8 @@ impl Slots {
         ]
     }
 
-    /// Waits for the slots that a bundle needs. A bundle has only one group if that group uses LogQL, reads the archive
-    /// or fits baselines.
+    /// Waits for the slots that a bundle needs. A group that uses LogQL, reads the archive or fits baselines is always
+    /// alone in its bundle.
     pub(crate) async fn acquire(&self, tenant: &str, jobs: &[Job]) -> Result<Vec<Permit>, QueueError> {
         let queues = match jobs {
             _ if mutant!("logql_rules_share_slots") => vec![&self.promql],

@@ -9,8 +9,9 @@ use crate::group::LEASE;
 
 /// The elections that one replica has seen.
 ///
-/// A term has at most one leader, and a leader can't renew its lease once a later leader is elected. So a leader's
-/// lease ends at most [`LEASE`] after the election that replaced it, however many elections follow.
+/// A leader's *lease* is the time for which it may go on sending notifications without confirming its leadership. A
+/// term has at most one leader, and a leader can't renew its lease once a later leader is elected. So a leader's lease
+/// ends at most [`LEASE`] after the election that replaced it, however many elections follow.
 pub(crate) struct Succession {
     last: Option<Election>,
     /// The time at which the last term with an unknown leader ended. Until this time, any node may have been the

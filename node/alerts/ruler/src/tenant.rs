@@ -25,7 +25,7 @@ pub(crate) struct GroupName {
 /// The progress of a rule group's evaluations.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// The last completed tick, in Unix milliseconds.
+    /// The scheduled time of the last completed evaluation, in Unix milliseconds.
     pub(crate) last_tick_ms: i64,
     /// For each rule, its error (empty if there was none) and its duration in microseconds.
     pub(crate) rules: Vec<(String, u64)>,
@@ -36,17 +36,17 @@ pub(crate) struct Progress {
 pub(crate) struct Tenant {
     pub(crate) rules: Rows<GroupName, RuleGroup>,
     pub(crate) progress: Rows<GroupName, Progress>,
-    /// The alerts of each rule, by its index in the group.
+    /// The alerts of each rule, keyed by the rule's group and its index in the group.
     pub(crate) active: Rows<(GroupName, u32), Arc<[ActiveAlert]>>,
     /// For each group, how many evaluations in a row were started and never finished.
     pub(crate) unfinished: Rows<GroupName, u32>,
     pub(crate) source: Rows<(), NotifySource>,
-    /// The random number that is hashed into the revision of `source`. It is first set when `source` changes at format
-    /// level 7 or later.
+    /// The random number that is hashed into the revision of `source`. It is missing until `source` is changed at
+    /// format level 7 or later.
     pub(crate) source_nonce: Rows<(), u64>,
-    /// The texts of the fragments that are added to `source`, by name.
+    /// The texts of the fragments that are added to `source`, keyed by their names.
     pub(crate) fragments: Rows<String, String>,
-    /// The links of calendars, by person.
+    /// The hash of each calendar link's secret, keyed by the person who owns the calendar.
     pub(crate) calendar_links: Rows<String, LinkHash>,
     pub(crate) notifications: Notifications,
     /// The parsed form of `source` and `fragments`.
@@ -147,8 +147,8 @@ pub(crate) fn read_config(
     let (text, files) = source.map(|source| (&*source.text, &*source.templates)).unzip();
     match NotifyConfig::read_with_fragments(text, files.unwrap_or_default(), &listed(fragments)) {
         Ok(config) => Arc::new(config),
-        // The configuration was validated when it was stored, but it can still fail here if a newer version validated
-        // it.
+        // The configuration was validated when it was stored, but parsing can still fail here if a newer release did
+        // that validation.
         Err(diagnostics) => {
             let error = diagnostics.first().map(ToString::to_string).unwrap_or_default();
             tracing::error!(
@@ -160,7 +160,7 @@ pub(crate) fn read_config(
     }
 }
 
-/// Fragments in the order of their names.
+/// Returns the fragments, sorted by name.
 pub(crate) fn listed(fragments: &Rows<String, String>) -> Vec<Fragment> {
     let fragment = |(name, text): (&String, &String)| Fragment {
         name: name.clone(),

@@ -14,7 +14,7 @@ pub(crate) struct Account {
     tenant: Arc<str>,
     /// A configured limit, which applies even if the pool has more room.
     max_bytes: usize,
-    /// What the tenant holds, without reservations. It changes only while the pool is locked.
+    /// The bytes that the tenant holds, excluding reservations. The value changes only while the pool is locked.
     used_bytes: AtomicUsize,
     /// The part of `used_bytes` that the tenant holds legitimately: it was either loaded from storage, or within the
     /// tenant's limit at some time.
@@ -38,7 +38,7 @@ impl Account {
         self
     }
 
-    /// Returns what all tenants together may hold.
+    /// Returns the size of the pool, which all tenants share.
     pub(crate) fn pool_bytes(&self) -> usize {
         self.pool.total_bytes
     }
@@ -47,7 +47,7 @@ impl Account {
         self.used_bytes.load(Ordering::Relaxed)
     }
 
-    /// Records what the tenant holds, even if that is above its limit.
+    /// Records how many bytes the tenant holds, even if that is above its limit.
     pub(crate) fn set_used(&self, bytes: usize) {
         let mut held = self.pool.held.lock();
         let before_bytes = self.used_bytes.swap(bytes, Ordering::Relaxed);
@@ -58,7 +58,7 @@ impl Account {
             .store(allowed_bytes.min(bytes), Ordering::Relaxed);
     }
 
-    /// What the tenant may hold at the moment.
+    /// Returns how many bytes the tenant may hold, given what the other tenants hold now.
     pub(crate) fn limit_bytes(&self) -> usize {
         let others = self.pool.held.lock().of_others(&self.tenant);
         self.max_bytes.min(self.pool.limit_bytes(others))
@@ -116,7 +116,7 @@ impl Drop for Account {
     }
 }
 
-/// Bytes that a tenant holds until this is dropped.
+/// Bytes that are charged to a tenant until the reservation is dropped.
 pub(crate) struct Reservation {
     account: Arc<Account>,
     bytes: usize,
@@ -132,8 +132,8 @@ impl Reservation {
     /// Like `grow_to`, but may exceed the tenant's limit, including the configured one. It is for small reservations,
     /// which the tenant's large reservations must not block.
     ///
-    /// The bound is the sum of two amounts. One is the tenant's assured amount. The other is the tenant's share of the
-    /// pool or `allowed_bytes`, whichever is greater.
+    /// The bound is the sum of two amounts. One is the tenant's assured amount (see `pools/mod.rs`). The other is the
+    /// tenant's share of the pool or `allowed_bytes`, whichever is greater.
     pub(crate) fn grow_beyond_limit_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, usize::MAX)
     }

@@ -10,7 +10,7 @@ use quorate_api::{HolderReport, PoolReport};
 
 use super::Pools;
 
-/// The name and the help of a gauge, and how it is read from a `T`.
+/// A gauge's name, its help text, and the function that reads its value from a `T`.
 type Gauge<T> = (&'static str, &'static str, fn(&T) -> u64);
 
 const OF_POOLS: [Gauge<PoolReport>; 2] = [

@@ -23,14 +23,14 @@ use quorate_sorting::Order as _;
 
 pub(crate) use self::account::{Account, Reservation};
 
-/// How many tenants of each pool are named in reports and metrics.
+/// The maximum number of tenants of each pool that are named in reports and metrics.
 const MAX_HOLDERS: usize = 20;
 /// The size of the reserve for small tenants is the pool's size divided by this.
 const TOTAL_PER_KEPT_BYTE: usize = 4;
 /// Each tenant's assured amount is the pool's size divided by this. The reserve has room for 64 tenants of that size.
 const TOTAL_PER_ASSURED_BYTE: usize = 256;
 
-/// What tenants store in the rules group.
+/// The kinds of state that tenants store in the rules group. Each kind has its own pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// Rule groups, and the notification configuration with its fragments.
@@ -79,7 +79,7 @@ impl Kind {
     }
 }
 
-/// The pools of a node. They are empty unless it leads the rules group.
+/// The pools of a node. They are empty unless the node leads the rules group.
 #[derive(Debug)]
 pub struct Pools([Arc<Pool>; Kind::ALL.len()]);
 
@@ -167,7 +167,7 @@ impl Held {
         }
     }
 
-    /// Replaces `before_bytes` of what a tenant holds by `after_bytes`.
+    /// Updates a tenant's usage by subtracting `before_bytes` and adding `after_bytes`.
     fn replace(&mut self, tenant: &Arc<str>, before_bytes: usize, after_bytes: usize) {
         if before_bytes == after_bytes {
             return;
@@ -190,9 +190,9 @@ impl Pool {
         self.total_bytes - self.total_bytes / TOTAL_PER_KEPT_BYTE
     }
 
-    /// Returns the small amount that a tenant may hold even if large tenants fill the shared part. Large tenants can
-    /// hold more than the shared part, after an upgrade or after the budget was lowered. That excess is ignored here,
-    /// so that it can't use up the reserve.
+    /// Returns the small amount that a tenant may hold even if large tenants fill the shared part. After an upgrade or
+    /// after the budget was lowered, large tenants can together hold more than the shared part. That excess is ignored
+    /// here, so that it can't use up the reserve.
     fn assured_bytes(&self, others: Sum) -> usize {
         let large_bytes = (others.bytes - others.assured_bytes).min(self.shared_bytes());
         let free_bytes = self
@@ -201,7 +201,7 @@ impl Pool {
         free_bytes.min(self.total_bytes / TOTAL_PER_ASSURED_BYTE)
     }
 
-    /// Returns what a tenant may hold while the other tenants hold `others`.
+    /// Returns how many bytes a tenant may hold if the other tenants' total usage is `others`.
     fn limit_bytes(&self, others: Sum) -> usize {
         if mutant!("tenants_share_no_total") {
             return usize::MAX / 2;

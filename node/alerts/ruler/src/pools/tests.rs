@@ -4,7 +4,8 @@ use super::*;
 
 const MIB: usize = 1 << 20;
 
-/// A pool of 24 MiB, of which 18 MiB are shared and 96 KiB are assured.
+/// Returns pools in which the pool for silences has 24 MiB. Of these, 18 MiB are shared, and each tenant is assured of
+/// 96 KiB.
 fn pools() -> Pools {
     Pools::new(32 * 24 * MIB)
 }

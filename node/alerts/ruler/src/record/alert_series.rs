@@ -13,11 +13,11 @@ use tokio::time::Instant;
 use super::{is_out_of_capacity, write_each};
 use crate::backend::{Recorder, Sample};
 
-/// The maximum number of a tenant's samples that may wait to be written. It is enough for two rules that each have
-/// `alerting.max_alerts` alerts.
+/// The number of a tenant's waiting samples at which further writes are dropped. It is enough for two rules that each
+/// have `alerting.max_alerts` alerts.
 const MAX_WAITING: usize = 400_000;
-/// The maximum number of samples into which waiting writes are merged. While more samples than this are queued,
-/// evaluations don't wait for their writes.
+/// Waiting writes are merged into one until it has this many samples. While more samples than this are queued,
+/// evaluations don't wait for their writes, unless a later rule reads the samples.
 const JOINED: usize = 10_000;
 /// How long a write is retried while a shard has no leader.
 const RETRY_FOR: Duration = Duration::from_secs(30);
@@ -40,8 +40,8 @@ struct Shared {
     not_stored: Counter,
 }
 
-/// The queue of a tenant. Samples are written in order. The task that writes them ends once the last clone is dropped
-/// and the queue is empty.
+/// A tenant's queue of samples to write. Samples are written in order. The task that writes them ends once the last
+/// clone is dropped and the queue is empty.
 #[derive(Clone)]
 pub(crate) struct AlertSeries {
     writes: mpsc::UnboundedSender<Write>,

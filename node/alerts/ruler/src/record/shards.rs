@@ -14,7 +14,7 @@ use crate::backend::{Recorder, Refusal, Sample};
 
 /// The protocol label of these writes in metrics.
 const PROTOCOL: &str = "rules";
-/// The most samples in one write.
+/// The maximum number of samples in one write.
 const MAX_SAMPLES: usize = 10_000;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -71,7 +71,7 @@ impl Recorder for Shards {
     }
 }
 
-/// Converts a histogram to the form that the write path takes.
+/// Converts a histogram to the form that the write path takes, and passes it to `push`.
 fn push_histogram<T>(
     histogram: &Histogram,
     timestamp_ms: i64,

@@ -20,11 +20,11 @@ use crate::tenant::{GroupName, Tenant, read_config};
 
 /// The first version of a value's encoding.
 const FIRST: u8 = 1;
-/// The second version of a value's encoding. From format level 6 on, it is used for alert groups, to include their
-/// delivery details, and for intents (notifications that are to be sent), to omit their texts. From level 7 on, it is
-/// also used for episodes whose acknowledgement expires.
+/// The second version of a value's encoding. From format level 6 on, it is used for alert groups, where it adds their
+/// delivery details, and for intents (notifications that are to be sent), where it omits their texts. From level 7 on,
+/// it is also used for episodes whose acknowledgement expires.
 const SECOND: u8 = 2;
-/// The value of `texts` that marks a [`FirstIntent`] as open.
+/// The value of `texts` that marks a [`FirstIntent`] as open, which means still to be sent.
 const OPEN: &str = "open";
 
 /// Why the rows of a tenant can't be decoded, for example because a newer version has written them.
@@ -101,9 +101,9 @@ pub(crate) enum Kind {
 
 /// An intent (a notification that is to be sent) in the format of level 3.
 ///
-/// For an open intent, an earlier release would send the stored `texts`, but this release doesn't store texts. So an
-/// open intent is written as [`IntentState::Unknown`]. The earlier release then decides again at its next flush whether
-/// to notify.
+/// For an open intent, which is still to be sent, an earlier release would send the stored `texts`. This release
+/// doesn't store texts, so it writes an open intent with the state [`IntentState::Unknown`]. The earlier release then
+/// decides anew whether to notify, at the alert group's next flush.
 #[derive(Debug, Serialize, Deserialize)]
 struct FirstIntent {
     group: GroupId,
@@ -194,7 +194,7 @@ pub(crate) fn by_tenant(rows: table::Rows) -> (BTreeMap<String, Stored>, Vec<Byt
     (tenants, staged)
 }
 
-/// Returns some kinds of a tenant's rows, all from the same state of the table.
+/// Returns a tenant's rows of the given kinds, all from the same state of the table.
 pub(crate) fn of_kinds(table: &Table, tenant: &str, kinds: &[Kind]) -> Stored {
     table.rows_with(&prefixes(tenant, kinds))
 }
@@ -206,8 +206,8 @@ pub(crate) fn prefixes(tenant: &str, kinds: &[Kind]) -> Vec<Vec<u8>> {
 }
 
 /// Deduplicates texts while rows are loaded. The rows of a rule, of its alert and of that alert's group contain the
-/// same texts. They are loaded in this order, and end up sharing the texts in memory, as they did on the leader that
-/// wrote them.
+/// same texts. They are loaded in the order just given, and end up sharing the texts in memory, as they did on the
+/// leader that wrote them.
 #[derive(Default)]
 struct Shared {
     of_rules: HashMap<Labels, Annotations>,
@@ -345,7 +345,7 @@ fn decode_episode(value: &[u8]) -> Result<Episode, LoadError> {
     Ok(episode)
 }
 
-/// The rows of a tenant that changed since the last call.
+/// Returns the rows of a tenant that have changed since the last call.
 pub(crate) fn take_changes(tenant: &mut Tenant, name: &str, formats: Formats) -> Vec<Row> {
     let mut out = Changes {
         tenant: name,

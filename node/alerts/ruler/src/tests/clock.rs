@@ -1,4 +1,4 @@
-//! The clocks of all nodes jump (CLK-3).
+//! Tests in which the clocks of all nodes jump (CLK-3).
 
 use std::time::Duration;
 

@@ -35,7 +35,7 @@ fn save(uid: &str, bytes: usize, expected_revision: u64, dice: &mut StdRng) -> D
     }
 }
 
-/// Sends a request to any node. `None` if its outcome is unknown.
+/// Sends a request to a random node. Returns `None` if the request's outcome is unknown.
 async fn ask(world: &World, request: Request, dice: &mut StdRng) -> Option<Response> {
     let ruler = world.any_ruler(dice.random_range(0..6));
     match timeout(Duration::from_secs(15), ruler.ask(&request)).await.ok()? {
@@ -73,8 +73,8 @@ async fn edit(world: &World, uid: &str, dice: &mut StdRng) -> Option<Vec<Respons
     Some(stored)
 }
 
-/// Calls `change` with increasing numbers until 40 leaders have failed, and then waits until the group has a stable
-/// leader.
+/// Calls `change` with increasing numbers until 40 leaders have failed, but at most `max_changes` times. Then waits
+/// until the group has a stable leader.
 async fn while_leaders_fail(world: &World, max_changes: usize, mut change: impl AsyncFnMut(u64)) {
     world.set_up(TENANT, CONFIG, RULES).await;
     world.let_leaders_fail(true);

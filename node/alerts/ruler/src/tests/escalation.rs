@@ -1,5 +1,5 @@
-//! Tests in which a client acknowledges alerts at random while leaders fail. A leader often fails in the first steps
-//! after an acknowledgement (ALR-7, ALR-8).
+//! Tests in which a client acknowledges alerts at random while leaders fail. A leader often fails in the first few
+//! simulated operations after an acknowledgement (ALR-7, ALR-8).
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ const MAX_DELAY_MS: i64 = 4_000;
 /// because the outages of an instance are far apart.
 const MARGIN_MS: i64 = 60_000;
 
-/// A request that may have acknowledged an alert.
+/// A request to acknowledge an alert, which may or may not have taken effect.
 #[derive(Debug)]
 struct Attempt {
     instance: String,
@@ -329,8 +329,8 @@ fn a_request_spares_watchdogs_and_others_acknowledgements_and_keeps_the_limit() 
     });
 }
 
-/// Checks the notifications that the receiver of one escalation step got about one outage. Returns the name of a rule
-/// that they break, if any.
+/// Checks the notifications that the receiver of one escalation step got about one outage. Returns the name of the
+/// first of this checker's rules that they break, if any.
 fn broken_rule(
     asked: &[&Attempt],
     firing: &[&Delivery],

@@ -13,7 +13,7 @@ use super::world::{CONFIG, Setting, Storage, World};
 use crate::api::refuse_own_functions;
 use crate::rows::Formats;
 
-/// Waits until every rule group has had a tick, and the resulting notifications have arrived.
+/// Waits until every rule group has been evaluated, and the resulting notifications have arrived.
 async fn tick() {
     sleep(Duration::from_secs(25)).await;
 }
@@ -36,7 +36,7 @@ fn notified(world: &World) -> (usize, usize) {
     (alerts.len() - resolved, resolved)
 }
 
-/// Checks that the alert of another tenant arrives.
+/// Checks that the alert of another tenant is still delivered.
 async fn another_tenant_goes_on(world: &World) {
     let (before, _) = notified(world);
     world

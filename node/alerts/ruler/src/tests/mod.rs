@@ -1,6 +1,7 @@
-//! Tests of alerts and notifications while leaders are killed, paused and cut off at every step, in virtual time. Rule
-//! evaluation, alert state and sending use a node's real code. The log, the network, the stored series and the receiver
-//! are simulated (ALR-1, ALR-2, ALR-3).
+//! Tests of alerts and notifications while leaders are killed, paused and cut off, in virtual time. A leader can fail
+//! at any *step*, which is a simulated operation such as a commit or a query. Rule evaluation, alert state and sending
+//! use a node's real code. The log, the network, the stored series and the receiver are simulated (ALR-1, ALR-2,
+//! ALR-3).
 
 mod clock;
 mod dashboards;
@@ -81,8 +82,8 @@ fn everybody_is_notified_once_whatever_leaders_do() {
     }
 }
 
-/// The delay is measured from the tick that sees the outage. The threshold itself is crossed at most one interval
-/// before that tick.
+/// The delay is measured from the evaluation that sees the outage. The threshold itself is crossed at most one interval
+/// before that evaluation.
 #[test]
 fn the_message_follows_its_tick_within_two_seconds_though_leaders_die() {
     let mut longest_ms = 0;
@@ -102,8 +103,8 @@ fn the_message_follows_its_tick_within_two_seconds_though_leaders_die() {
     println!("from a tick to its message: at most {longest_ms} ms");
 }
 
-/// A new leader waits one lease for a former leader that it can't reach. If each further leader began that wait again,
-/// the balancing of leaders after a partition would delay a notification for up to twice as long.
+/// A new leader waits for `LEASE` if it can't reach a former leader. If each further leader restarted that wait, the
+/// balancing of leaders after a partition would delay a notification for up to twice as long.
 #[test]
 fn a_second_change_of_leader_does_not_prolong_the_wait_for_one_that_is_cut_off() {
     let setting = Setting {

@@ -1,4 +1,4 @@
-//! Replicas of the rules group leave nodes and come back, over real logs and connections.
+//! Tests in which replicas of the rules group leave nodes and come back. They use real logs and connections.
 
 use std::sync::Arc;
 

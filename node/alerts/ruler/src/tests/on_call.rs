@@ -1,5 +1,5 @@
-//! Tests of on-call hand-overs and overrides. The leader fails at each of the first steps after a hand-over or override
-//! (ALR-9).
+//! Tests of on-call hand-overs and overrides. Across the runs, the leader fails at each of the first few steps
+//! (simulated operations) after a hand-over or override (ALR-9).
 
 use std::ops::Range;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Changes that the leader decides on: changes of single rule groups, and changes that require a given revision.
+//! Tests of changes that depend on the leader's state: changes of single rule groups, and changes that require a given
+//! revision.
 
 use quorate_alerting::rules::RuleGroup;
 use quorate_api::ApiError;

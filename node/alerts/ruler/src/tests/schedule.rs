@@ -184,8 +184,9 @@ async fn a_group_that_fits_series_is_evaluated_alone() {
     assert_eq!(Vec::from_iter(names), expected);
 }
 
-/// Evaluates a group with an interval of 1 s, whose rules take no time themselves. Returns how many ticks it has
-/// missed, and the longest delay of an evaluation's start.
+/// Evaluates a group with an interval of 1 s once for each of `durations_ms`. Each evaluation lasts that long, but its
+/// rule reports a duration of zero. Returns how many ticks the group has missed, and the longest delay of an
+/// evaluation's start.
 async fn evaluate_for(durations_ms: impl IntoIterator<Item = u64>) -> (u64, i64) {
     let ruler = new_ruler(1, VirtualClock(Instant::now()));
     let tenant = Tenant::default();

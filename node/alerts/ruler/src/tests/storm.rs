@@ -189,7 +189,7 @@ fn a_storm_is_sent_and_its_rule_says_so_if_its_series_are_not_stored() {
     World::with(1, setting, async |world| {
         start_storm(world, "1m", "").await;
         assert_eq!(first_delivery(world).await.alerts.len(), ALERTS);
-        // The rule shows the error from its next tick on.
+        // The error appears in the rule's status only at the next evaluation.
         let shown = timeout(Duration::from_mins(2), first_error(world)).await;
         let error = shown.expect("the rule shows no error");
         assert!(error.contains("ALERTS is not stored"), "{error}");

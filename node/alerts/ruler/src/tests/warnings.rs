@@ -1,4 +1,4 @@
-//! How much the ruler logs during an outage.
+//! Tests how much the ruler logs during an outage.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -49,8 +49,8 @@ fn a_leader_without_a_quorum_warns_ever_more_rarely_and_anew_in_the_next_outage(
             .await;
         for outage in 1..=2 {
             world.cut_off_leader_for(Duration::from_mins(8)).await;
-            // One warning says that the leader restarts. There are about 210 failures, and the other eight warnings are
-            // for failures number 1, 2, 4, ..., 128.
+            // One warning says that the leader restarts. Confirming the leadership then fails about 210 times, and the
+            // other eight warnings are for failures number 1, 2, 4, ..., 128.
             assert_eq!(warnings.0.swap(0, Ordering::Relaxed), 9, "outage {outage}");
             let is_leading = || (0..3).any(|node| world.any_ruler(node).metrics.leading.get() == 1);
             until("the leader to resume", Duration::from_millis(100), is_leading).await;

@@ -11,7 +11,7 @@ pub(super) struct Body {
 }
 
 impl Body {
-    /// Simulates an operation that takes a while. The node may fail here.
+    /// Simulates a *step*: an operation that takes a while, and at which the node may fail.
     pub(super) async fn step(&self) {
         let (pause, is_last) = {
             let mut state = self.world.state.lock();

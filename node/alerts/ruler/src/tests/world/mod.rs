@@ -36,7 +36,7 @@ use crate::rows::Formats;
 use crate::{RULES_TABLE, Ruler, RulerOptions};
 
 const NODES: usize = 3;
-/// The maximum number of steps between the recovery of one leader and the failure of the next.
+/// The maximum number of steps (see `Body::step`) between the recovery of one leader and the failure of the next.
 const MAX_STEPS: u32 = 150;
 /// The time at which a world begins. It is divisible by every interval.
 pub(super) const BEGIN_MS: i64 = 1_800_000_000_000;
@@ -63,7 +63,7 @@ receivers: [{name: phone, webhook_configs: [{url: 'http://phone.test'}]}]
 pub(super) struct Delivery {
     pub(super) id: String,
     pub(super) receiver: String,
-    /// If the receiver has a schedule, the receiver that owns the integration.
+    /// If the receiver has an on-call schedule, the name of the person's receiver whose integration was used.
     pub(super) owner: Option<String>,
     pub(super) node: usize,
     /// When the node began to send the notification.
@@ -98,7 +98,7 @@ enum Health {
 pub(super) enum Trouble {
     /// Leaders are killed, paused and cut off; elections and receivers are slow at times.
     Any,
-    /// Leaders are killed, one at a time. Elections take up to twice the longest timeout.
+    /// Leaders are killed, one at a time. Elections take up to twice the longest election timeout.
     Kills,
 }
 
@@ -169,7 +169,7 @@ struct State {
     failures: Vec<(usize, i64)>,
     deliveries: Vec<Delivery>,
     alerts_writes: Vec<AlertsWrite>,
-    /// The log queries that were read.
+    /// The log queries that were run.
     searches: Vec<String>,
 }
 
@@ -254,7 +254,7 @@ fn is_down(instance: i64, time_ms: i64) -> bool {
 }
 
 impl World {
-    /// Runs until leaders have failed the given number of times, and everything has calmed down.
+    /// Runs until leaders have failed the given number of times, and then for two more minutes without failures.
     pub(super) fn run(seed: u64, failures: usize, setting: Setting) -> World {
         World::with(seed, setting, async |world| {
             world.set_up("default", CONFIG, RULES).await;
@@ -265,7 +265,7 @@ impl World {
         })
     }
 
-    /// Lets leaders fail the given number of times, and waits until everything has calmed down.
+    /// Lets leaders fail at least the given number of times, and then waits for two minutes without failures.
     pub(super) async fn fail_leaders(&self, failures: usize) {
         self.state.lock().steps_left = 20;
         let began = Instant::now();
@@ -395,7 +395,7 @@ impl World {
         answer.await.unwrap_or_else(|_| Err(error(ErrorCode::Timeout)))
     }
 
-    /// Kills the leader, and waits until it runs again.
+    /// Kills the leader, and waits until that node runs again.
     pub(super) async fn kill_leader(&self) {
         let leader = {
             let mut state = self.state.lock();
@@ -423,7 +423,7 @@ impl World {
         leader
     }
 
-    /// Cuts the leader off for good, while it sends a notification.
+    /// Cuts the leader off permanently, while it sends a notification.
     pub(super) async fn cut_off_sending_leader(&self) {
         let leader = self.until_sending().await;
         self.state.lock().nodes[leader]
@@ -441,7 +441,7 @@ impl World {
         self.state.lock().nodes[leader].health.send_replace(Health::Well);
     }
 
-    /// Pauses the leader for good, as soon as the next call from another node reaches it.
+    /// Pauses the leader permanently, as soon as the next call from another node reaches it.
     pub(super) async fn pause_leader_at_next_call(&self) {
         let leader = self.state.lock().leader.unwrap();
         self.state.lock().paused_by_call = Some(leader);
@@ -457,8 +457,8 @@ impl World {
         self.elect();
     }
 
-    /// Returns the time of the default tenant's first tick in the latest outage of `instance`, or `None` if there was
-    /// no outage yet.
+    /// Returns the time of the default tenant's first evaluation in the latest outage of `instance`, or `None` if there
+    /// was no outage yet.
     pub(super) fn last_outage_ms(&self, instance: i64) -> Option<i64> {
         let phase_ms = quorate_alerting::rules::offset_ms("default/rules/hosts", INTERVAL_MS);
         let begins = (1..).map(|period| BEGIN_MS + instance * 7_000 + period * PERIOD_MS - DOWN_MS);
