@@ -16,7 +16,7 @@ pub(crate) enum Transition {
 
 pub(crate) type AlertChange = (Transition, ActiveAlert);
 
-/// The changes of firing alerts between two evaluations.
+/// Returns the changes of firing alerts between two evaluations.
 pub(crate) fn changes(before: &[ActiveAlert], after: &[ActiveAlert]) -> Vec<AlertChange> {
     let is_firing = |alert: &&ActiveAlert| alert.state == AlertState::Firing;
     let mut known: HashMap<&Labels, &ActiveAlert> = before

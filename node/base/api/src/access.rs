@@ -28,7 +28,7 @@ impl Role {
     /// All roles.
     pub const ALL: [Role; 4] = [Role::Write, Role::Read, Role::Rules, Role::Admin];
 
-    /// The role's name in a scope.
+    /// Returns the role's name as it is written in a scope, such as `write` in `write@team-a`.
     pub fn name(self) -> &'static str {
         match self {
             Role::Write => "write",
@@ -107,7 +107,7 @@ pub enum Need {
     Login,
     /// A role for the tenant that the request is about.
     Tenant(Role),
-    /// A role for all tenants: the request is about the cluster.
+    /// A role for all tenants. Requests about the cluster itself need this.
     Cluster(Role),
 }
 
@@ -141,10 +141,10 @@ impl Grant {
     }
 
     /// Refuses a configuration that names a file, unless the sender has `admin@*`. Otherwise a client could make a node
-    /// send any of its files anywhere, including its private keys.
+    /// send any of the node's files anywhere, including its private keys.
     ///
-    /// `key` is the configuration key that names a file, if there is one, or the syntax error that prevented the search
-    /// for such a key. A syntax error is refused too.
+    /// `key` is the result of searching the configuration for a key that names a file: that key, `None`, or a syntax
+    /// error. A syntax error is refused too.
     pub fn check_file_key(&self, key: Result<Option<String>, impl ToString>) -> Result<(), ApiError> {
         if self.is_admin {
             return Ok(());
@@ -170,7 +170,7 @@ pub struct Change {
     pub what: String,
 }
 
-/// Requests of one kind that a node has refused.
+/// A summary of similar requests that a node has refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RefusedRequests {
     /// When the first request came, in milliseconds since 1970.
@@ -207,7 +207,7 @@ pub struct Token {
     pub expires_ms: i64,
 }
 
-/// A token to be made.
+/// The parameters of a token that is to be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewToken {
     /// A description of the token's purpose.
@@ -229,7 +229,7 @@ pub struct User {
     pub created_ms: i64,
 }
 
-/// A user to be added. It has no `Debug`, so nothing prints the password.
+/// A user to be added. The struct doesn't implement `Debug`, so that the password can't be printed by accident.
 pub struct NewUser {
     /// The name.
     pub name: String,
@@ -244,7 +244,7 @@ pub struct NewUser {
 pub struct Session {
     /// The session's id, which is not a secret.
     pub id: String,
-    /// What the person is called.
+    /// The person's name.
     pub name: String,
     /// The identity provider. The session is valid only while this is the configured provider.
     pub issuer: String,
@@ -273,8 +273,8 @@ impl Session {
 /// A selection of sessions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Sessions {
-    /// All sessions of the person with this subject. If nobody has that subject, the sessions of the person with this
-    /// name.
+    /// All sessions of the person whose `subject` is this text. If nobody has that subject, the sessions of the person
+    /// with this name.
     OfPerson(String),
     /// All sessions of the person with this subject, if there are any.
     OfSubject(String),
@@ -282,7 +282,8 @@ pub enum Sessions {
     One(Session),
 }
 
-/// The credentials that a cluster issues. Each change is stored together with its `record`.
+/// Manages the credentials that a cluster issues. Each change is stored together with its audit record, the parameter
+/// `record`.
 pub trait AccessApi: Send + Sync {
     /// Creates a token, and returns it with its secret text, which can't be retrieved later.
     fn create_token(&self, new: NewToken, record: Change)

@@ -11,14 +11,14 @@ use crate::{ApiError, Change};
 
 /// The backups that the cluster makes.
 pub trait BackupApi: Send + Sync {
-    /// Returns the status as this node sees it. Unless `request` is 0, it includes the outcome of the request with that
-    /// number.
+    /// Returns the status as this node sees it. Unless `request` is 0, the status includes the outcome of the backup
+    /// request with that number.
     fn status(&self, request: u64) -> Result<BackupStatus, ApiError>;
 
     /// Stores a request for a backup with its audit record.
     fn start(&self, request: StartBackupRequest, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
 
-    /// Makes the cluster the owner of a store, which is `store.url` if `store` is empty.
+    /// Makes the cluster the owner of the given store, or of `store.url` if `store` is empty.
     fn take_over(&self, store: String, record: Change) -> BoxFuture<'_, Result<(), ApiError>>;
 
     /// Stores a request for a backup to `store.url`, even though that store lacks the cluster's backups or archived
@@ -39,14 +39,15 @@ pub trait BackupApi: Send + Sync {
     /// Whether the cluster has archived data.
     fn has_archive(&self) -> Result<bool, ApiError>;
 
-    /// Returns the status of the archive, for which it asks one replica of each group. The field `reads` isn't filled
-    /// in.
+    /// Returns the status of the archive, which is collected from one replica of each group. The field `reads` isn't
+    /// filled in.
     fn archive_status(&self) -> BoxFuture<'_, Result<ArchiveStatus, ApiError>>;
 
     /// Returns statistics on this node's reads from the archive, or `None` if the cluster doesn't use the archive.
     fn archive_reads(&self) -> Option<ArchiveReads>;
 
-    /// Discards the lost items that were listed in the status with this `lost_hash`, and returns their number.
+    /// Discards the archived items that the archive's status listed as lost, and returns their number. `lost_hash` is
+    /// the hash of that list, from the same status.
     fn discard_lost(&self, lost_hash: u64, record: Change) -> BoxFuture<'_, Result<u64, ApiError>>;
 }
 
@@ -55,7 +56,8 @@ pub trait RecoveryApi: Send + Sync {
     /// Reports what this node has stored.
     fn survey(&self) -> Result<SurveyResponse, ApiError>;
 
-    /// Chooses the replicas that the cluster continues with. The plan carries `record` into the audit log.
+    /// Chooses the replicas that the cluster continues with. The audit record `record` is included in the plan, and
+    /// reaches the audit log that way.
     fn plan(
         &self,
         request: PlanRecoveryRequest,

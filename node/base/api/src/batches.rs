@@ -6,7 +6,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use quorate_ingest::Batch;
 
-/// The number of batches that are kept for reuse. Each may hold at most `KEPT_BYTES` of memory.
+/// The maximum number of batches that are kept for reuse. A batch is kept only if it holds at most `KEPT_BYTES` of
+/// memory.
 const KEPT: usize = 16;
 const KEPT_BYTES: usize = 8 << 20;
 
@@ -25,7 +26,7 @@ impl BatchPool {
     }
 }
 
-/// A batch of a [`BatchPool`], given back when dropped.
+/// A batch from a [`BatchPool`], which returns to the pool when it is dropped.
 #[derive(Debug)]
 pub struct LentBatch {
     batch: Batch,

@@ -26,8 +26,8 @@ pub const USAGE_TENANT: &str = "/usage";
 /// Longest tenant name in bytes.
 pub const MAX_TENANT_BYTES: usize = 128;
 
-/// Checks a tenant name: 1 to 128 bytes of letters, digits and `!-_.*'()`, as in other
-/// multi-tenant Prometheus backends, and neither `.` nor `..`.
+/// Checks a tenant name. It must have 1 to 128 bytes of letters, digits and `!-_.*'()`, as in other multi-tenant
+/// Prometheus backends, and must be neither `.` nor `..`.
 pub fn check_tenant(name: &str) -> Result<(), ApiError> {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"!-_.*'()".contains(&byte);
     let ok = !name.is_empty()

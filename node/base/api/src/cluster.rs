@@ -15,7 +15,7 @@ pub struct Overview {
     pub status: ClusterStatus,
     /// The number of ring slots that each shard owns.
     pub slots: BTreeMap<u32, usize>,
-    /// The report of each node by its id, or the reason why there is none.
+    /// The report of each node, or the reason why there is none, keyed by the node's id.
     pub reports: BTreeMap<u64, Result<NodeReport, NoReport>>,
 }
 
@@ -58,7 +58,7 @@ pub struct NodeStatus {
 /// A Raft group. The fields about the local replica are 0 if this node has no replica of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupStatus {
-    /// The group's id. 0 is the meta group, and shards count from 1.
+    /// The group's id. 0 is the meta group, and shards are numbered from 1.
     pub group: u32,
     /// The replicas that the placement names.
     pub replicas: Vec<ReplicaStatus>,
@@ -122,7 +122,7 @@ pub struct LimitValue {
     pub limit: &'static Limit,
     /// The value in force.
     pub value: u64,
-    /// Whether the value is the tenant's override.
+    /// Whether the value is the tenant's own override, rather than the value for all tenants.
     pub own: bool,
 }
 
@@ -131,7 +131,7 @@ pub struct LimitValue {
 pub struct LimitChanges {
     /// The tenant whose limits change. `None` changes the limits of all tenants that don't override them.
     pub tenant: Option<String>,
-    /// Names and values. `None` removes the tenant's override.
+    /// The names of the limits, with their new values. `None` removes the tenant's override.
     pub changes: Vec<(String, Option<u64>)>,
 }
 
@@ -152,7 +152,8 @@ pub trait ClusterApi: Send + Sync {
     fn checksums(&self, groups: Vec<u32>) -> BoxFuture<'_, Result<Vec<GroupChecksum>, ApiError>>;
     /// Returns statistics of a tenant's series, in lists of at most `limit` entries. Scans every series on this node.
     fn head_stats(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<HeadStats, ApiError>>;
-    /// Like `head_stats`, but adds churn, memory and disk. Reads flushed chunks, so it takes seconds.
+    /// Like `head_stats`, but also reports series churn and the use of memory and disk. It reads flushed chunks, so it
+    /// takes seconds.
     fn cardinality(&self, tenant: Arc<str>, limit: usize) -> BoxFuture<'_, Result<Cardinality, ApiError>>;
     /// Transfers the leadership of a group to a node. Fails with
     /// [`ErrorCode::NotLeader`](quorate_proto::ErrorCode::NotLeader) if this node doesn't lead the group now.

@@ -28,14 +28,15 @@ impl ApiError {
         }
     }
 
-    /// The error of a request that needs a majority of a group's replicas, with advice. `why` says what has failed.
+    /// Creates the error for a request that couldn't reach a majority of a group's replicas. The message is `why`,
+    /// which says what has failed, followed by advice.
     pub fn no_quorum(why: impl Display) -> ApiError {
         let message = format!("{why}; `quorate cluster status` shows which nodes are down or behind");
         ApiError::new(ErrorCode::NoQuorum, message)
     }
 
-    /// Replaces the message by one for a read that failed because a group has no quorum. The new message names the
-    /// data, `what`, such as "samples", because the group's number would mean nothing to a client.
+    /// Replaces the message with one that suits a read that failed because a group has no quorum. The new message names
+    /// the kind of data, `what`, such as "samples", because the group's number would mean nothing to a client.
     pub fn without_majority(self, what: &str) -> ApiError {
         let message = format!(
             "no majority of the nodes that store these {what} responds; `quorate cluster status` shows which are down, \

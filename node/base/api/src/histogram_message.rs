@@ -3,8 +3,8 @@
 use quorate_proto::v1::{self, histogram};
 use quorate_series::{CounterResetHint, Histogram, histogram::Span};
 
-/// Returns the message for a histogram. It is always a float histogram, because the counts of all stored histograms are
-/// floats.
+/// Converts a histogram to its protobuf message. The message is always a float histogram, because the counts of all
+/// stored histograms are floats.
 pub fn message(timestamp_ms: i64, histogram: &Histogram) -> v1::Histogram {
     let spans = |spans: &[Span]| {
         let span = |span: &Span| v1::BucketSpan {
@@ -31,8 +31,8 @@ pub fn message(timestamp_ms: i64, histogram: &Histogram) -> v1::Histogram {
     }
 }
 
-/// Converts a message that a node has sent. Nodes send only float histograms, so the bucket deltas of an integer
-/// histogram are ignored.
+/// Converts a protobuf message that a node has sent to a histogram. Nodes send only float histograms, so the bucket
+/// deltas of an integer histogram are ignored.
 pub fn histogram(sent: &v1::Histogram) -> Histogram {
     let spans = |spans: &[v1::BucketSpan]| {
         let span = |span: &v1::BucketSpan| Span {

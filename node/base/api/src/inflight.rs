@@ -1,4 +1,4 @@
-//! The bound on memory that requests hold: bytes in flight.
+//! Limits the memory that requests hold while they are in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -58,12 +58,12 @@ impl BytesInFlight {
         }
     }
 
-    /// Bytes charged now.
+    /// Returns the number of bytes that are currently charged.
     pub fn used(&self) -> u64 {
         self.inner.used.load(Ordering::Relaxed)
     }
 
-    /// Most bytes that can be charged.
+    /// Returns the maximum number of bytes that can be charged.
     pub fn limit(&self) -> u64 {
         self.inner.limit
     }
@@ -79,7 +79,7 @@ impl BytesInFlight {
     }
 }
 
-/// A request's share of [`BytesInFlight`], given back on drop.
+/// A request's share of [`BytesInFlight`], which is released on drop.
 #[derive(Debug)]
 pub struct Charge {
     budget: Arc<Budget>,
@@ -114,8 +114,8 @@ impl Charge {
         }
     }
 
-    /// Charges for memory that the request has already allocated. The charge is capped at three quarters of the budget,
-    /// because a request that needs more would otherwise be asked to retry forever.
+    /// Charges for memory that the request has already allocated. The request's total charge grows to at most three
+    /// quarters of the budget, because a request that needs more would otherwise be asked to retry forever.
     pub fn grow_by_held(&mut self, bytes: usize) -> Result<(), ApiError> {
         let max = self.budget.limit - self.budget.limit / 4;
         self.grow(max.saturating_sub(self.bytes).min(bytes as u64))

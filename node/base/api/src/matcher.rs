@@ -6,7 +6,7 @@ use quorate_series::{MatchOp, Matcher};
 
 use crate::ApiError;
 
-/// The message for a matcher.
+/// Converts a matcher to its protobuf message.
 pub fn matcher_to_proto(matcher: &Matcher) -> MatcherProto {
     let op = match matcher.op() {
         MatchOp::Eq => 0,

@@ -9,8 +9,8 @@ use quorate_series::Matcher;
 
 use crate::ApiError;
 
-/// The longest text that is parsed directly on an async worker. Such a text takes microseconds to parse, unless it has
-/// regular expressions.
+/// The maximum length of a text that is parsed directly on an async worker. Such a text takes microseconds to parse,
+/// unless it has regular expressions.
 const QUICK_BYTES: usize = 4 << 10;
 
 /// The queue for texts that are parsed on blocking threads. Without it, a flood of such texts would take all blocking

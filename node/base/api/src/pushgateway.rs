@@ -7,7 +7,7 @@ use quorate_ingest::ExpositionFormat;
 
 use crate::{ApiError, Caller, WriteReport};
 
-/// The labels that name a group. All its series have them.
+/// The labels that identify a group. All series of the group have these labels.
 pub type GroupingKey = BTreeMap<String, String>;
 
 /// Metrics for a group.
@@ -36,9 +36,9 @@ pub struct PushedGroup {
     pub families: Vec<(String, i64)>,
 }
 
-/// The groups of tenants.
+/// Manages each tenant's groups of pushed metrics.
 pub trait PushgatewayApi: Send + Sync {
-    /// Changes a group, or deletes it if there is no `push`, and stores the resulting samples. Clients don't resend, so
+    /// Changes a group, or deletes it if `push` is `None`, and stores the resulting samples. Clients don't resend, so
     /// this retries until the caller's deadline.
     fn change<'a>(
         &'a self,

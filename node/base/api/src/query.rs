@@ -15,7 +15,7 @@ use crate::{ApiError, Caller};
 /// The consistency that a read guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadLevel {
-    /// Every write acknowledged before the query began is visible on every shard it touches.
+    /// The query sees every write that was acknowledged before the query began, on every shard that it reads.
     Linearizable,
     /// No replica that is read is staler than `ReadOptions::max_staleness_ms`.
     Bounded,
@@ -46,13 +46,14 @@ impl ReadLevel {
 pub struct ReadOptions {
     /// The consistency level.
     pub level: Option<ReadLevel>,
-    /// Bound of [`ReadLevel::Bounded`], in milliseconds.
+    /// The maximum staleness for [`ReadLevel::Bounded`], in milliseconds.
     pub max_staleness_ms: Option<u64>,
-    /// Answer without the shards that can't be read, with a warning for each, instead of failing.
+    /// Whether to answer without the shards that can't be read, with a warning for each, instead of failing.
     pub partial_response: bool,
-    /// Read all series and evaluate everything at this node, whatever the configuration says.
+    /// Whether to disable push-down, whatever the configuration says. This node then reads all series and evaluates the
+    /// whole query itself.
     pub no_push_down: bool,
-    /// Evaluate every step, and bypass the query cache.
+    /// Whether to evaluate every step, bypassing the query cache.
     pub no_cache: bool,
 }
 
@@ -60,7 +61,7 @@ pub struct ReadOptions {
 #[derive(Debug, Clone, PartialEq)]
 pub struct InstantParams {
     /// The PromQL query. A parse error is [`ErrorCode::BadData`](quorate_proto::ErrorCode::BadData) with a message like
-    /// `1:5: parse error: …`. The frontend adds which parameter it was.
+    /// `1:5: parse error: …`. The frontend adds the name of the request parameter to that message.
     pub query: String,
     /// Milliseconds since the Unix epoch.
     pub time_ms: i64,
@@ -70,7 +71,7 @@ pub struct InstantParams {
     pub read: ReadOptions,
 }
 
-/// A range query. `start_ms <= end_ms`, `step_ms > 0` and at most 11,000 steps.
+/// A range query. It must have `start_ms <= end_ms`, `step_ms > 0`, and at most 11,000 steps.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RangeParams {
     /// PromQL of type scalar or instant vector; anything else is [`ErrorCode::BadData`](quorate_proto::ErrorCode::BadData).
@@ -126,7 +127,7 @@ pub enum RawScope {
     All,
     /// The caller uses only the newest sample of each series, which may be a stale marker.
     NewestSamples,
-    /// The caller uses only the first part of a stream, which is closed at [`SAMPLES_PER_PART`] samples.
+    /// The caller uses only the first part of a stream. A part ends once it has [`SAMPLES_PER_PART`] samples.
     FirstPart,
 }
 
@@ -148,7 +149,8 @@ pub struct ExemplarParams {
 pub struct MetadataParams {
     /// The metric family; `None` for all.
     pub family: Option<String>,
-    /// The maximum number of families to return, which are the first by name. `None` for all.
+    /// The maximum number of families to return. The first families in order of their names are chosen. `None` returns
+    /// all.
     pub max_results: Option<usize>,
     /// The consistency and other options of the read.
     pub read: ReadOptions,
@@ -163,7 +165,7 @@ pub struct RawSeries {
     pub samples: SampleColumns,
 }
 
-/// The number of samples at which a part of a streamed response is closed.
+/// The number of samples after which a part of a streamed response ends, and a new part begins.
 pub const SAMPLES_PER_PART: usize = 64 * 1024;
 
 /// A part of a streamed answer.
@@ -213,7 +215,7 @@ impl Reserved {
     }
 }
 
-/// The reservation is not part of an answer's value.
+/// All reservations compare as equal, because a reservation is not part of an answer's value.
 impl PartialEq for Reserved {
     fn eq(&self, _: &Reserved) -> bool {
         true
@@ -231,9 +233,9 @@ pub struct QueryCost {
     pub evaluated: Duration,
     /// Samples read.
     pub samples: u64,
-    /// The most samples held at once.
+    /// The highest number of samples that were held at once.
     pub peak_samples: u64,
-    /// Most bytes held at once.
+    /// The highest number of bytes that were held at once.
     pub peak_memory_bytes: u64,
 }
 
@@ -294,34 +296,34 @@ pub trait QueryApi: Send + Sync {
         caller: Caller,
         params: RawParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<RawSeries>>, ApiError>>;
-    /// Like `raw`, but streams the series as they are read, shard by shard, however many there are. It reads ahead only
-    /// as much as a slow consumer needs, and dropping the stream ends the reading.
+    /// Like `raw`, but streams the series as they are read, shard by shard, however many there are. A slow consumer
+    /// slows the reading down, and dropping the stream ends the reading.
     fn raw_stream(&self, caller: Caller, params: RawParams) -> BoxStream<'static, Result<RawPart, ApiError>>;
-    /// The exemplars of series that match, by series, sorted by labels.
+    /// Returns the exemplars of the matching series, grouped by series and sorted by labels.
     fn exemplars(
         &self,
         caller: Caller,
         params: ExemplarParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<SeriesExemplars>>, ApiError>>;
-    /// The type, help and unit of metric families, by name.
+    /// Returns the type, help and unit of metric families, keyed by the family's name.
     fn metadata(
         &self,
         caller: Caller,
         params: MetadataParams,
     ) -> BoxFuture<'_, Result<QueryResponse<BTreeMap<String, Metadata>>, ApiError>>;
-    /// The series that match, sorted, each once.
+    /// Returns the matching series, sorted and without duplicates.
     fn series(
         &self,
         caller: Caller,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<Labels>>, ApiError>>;
-    /// The label names of series that match, sorted, each once.
+    /// Returns the label names of the matching series, sorted and without duplicates.
     fn label_names(
         &self,
         caller: Caller,
         params: MetaParams,
     ) -> BoxFuture<'_, Result<QueryResponse<Vec<String>>, ApiError>>;
-    /// The values of a label in series that match, sorted, each once.
+    /// Returns the values of a label in the matching series, sorted and without duplicates.
     fn label_values(
         &self,
         caller: Caller,

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-/// Reasons that keep a node from being ready, by subject.
+/// The reasons that keep a node from being ready. Each is keyed by its *subject*, the part of the node that is waiting.
 #[derive(Debug, Default)]
 pub struct Readiness {
     waits: Mutex<BTreeMap<&'static str, String>>,
 }
 
 impl Readiness {
-    /// Notes that `subject` waits for `reason`. Logs it if the reason has changed.
+    /// Records that `subject` is waiting, and why. Logs the reason if it has changed.
     pub fn wait_for(&self, subject: &'static str, reason: impl Into<String>) {
         let reason = reason.into();
         let mut waits = self.waits.lock();

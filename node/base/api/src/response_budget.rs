@@ -15,8 +15,8 @@ const BUDGET_PER_TENANT_BYTE: u64 = 16;
 const MAX_TENANT_BYTES: u64 = 256 << 20;
 /// The ratio between the budget for the responses of all tenants together and the budget of one tenant.
 const SHARES: u64 = 2;
-/// The largest response that isn't charged. A response of this size mostly fits into the buffers of its socket, so its
-/// memory isn't held for long.
+/// The size up to which a response isn't charged. A response of this size mostly fits into the buffers of its socket,
+/// so its memory isn't held for long.
 const SMALL_RESPONSE_BYTES: usize = 256 << 10;
 
 /// The memory of the responses that are being sent. Clones share it.
@@ -121,7 +121,7 @@ impl ResponseCharge {
         Ok(())
     }
 
-    /// The bytes that were added.
+    /// Returns the total of the bytes that were added, which can exceed the capped charge.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

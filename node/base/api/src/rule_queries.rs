@@ -60,7 +60,8 @@ pub trait RuleQueries: Send + Sync {
         false
     }
 
-    /// Whether a query at this time may read archived samples, and so wait for the store.
+    /// Whether the query, evaluated at the given time, may read archived samples, and so may have to wait for the
+    /// store.
     fn reads_archive(&self, _query: &ParsedQuery, _time_ms: i64) -> bool {
         false
     }

@@ -5,7 +5,7 @@ use quorate_proto::v1::ListTargetsResponse;
 
 use crate::{ApiError, Change};
 
-/// A tenant's own Alertmanagers, by the URLs that alerts are posted to.
+/// A tenant's own Alertmanagers, each given as the URL that alerts are posted to.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct AlertmanagerList {
     /// The Alertmanagers that get alerts.
@@ -35,7 +35,8 @@ pub trait ScrapeApi: Send + Sync {
     /// Returns the targets, each with its last scrape on any node. Nodes that don't respond are listed as problems.
     fn targets<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, ListTargetsResponse>;
 
-    /// The Alertmanagers of the section `alerting`, with the problems of all nodes.
+    /// Returns the Alertmanagers from the configuration's section `alerting`, with the problems that any node has had
+    /// with them.
     fn alertmanagers<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, AlertmanagerList>;
 }
 

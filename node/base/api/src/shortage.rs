@@ -1,4 +1,4 @@
-//! What a node can be short of.
+//! The resources that a node can run short of.
 
 /// Why a node has no room for more data. Later variants are worse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

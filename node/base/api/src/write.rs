@@ -19,7 +19,7 @@ pub struct WriteReport {
     pub histograms: u64,
     /// The exemplars that reached their shards. A shard keeps only the newest ones.
     pub exemplars: u64,
-    /// Samples that were refused permanently, by reason, in the order in which the reasons first occurred.
+    /// The samples that were refused permanently, grouped by reason, in the order in which the reasons first occurred.
     pub rejections: Vec<Refused>,
 }
 
@@ -84,7 +84,7 @@ pub struct Refused {
     pub reason: &'static str,
     /// The number of samples. It is 0 if a series without samples or an exemplar was refused.
     pub samples: u64,
-    /// A description of the first refusal, with its series, timestamp and bound.
+    /// A description of the first refusal, with its series, its timestamp and the limit that it violated.
     pub first: String,
 }
 
@@ -93,7 +93,7 @@ pub struct Refused {
 pub struct Receipt {
     /// The shard.
     pub shard: u32,
-    /// The ring epoch under which the part was placed.
+    /// The ring epoch that was used to route the part to its shard.
     pub epoch: u64,
     /// Term of the log entry.
     pub term: u64,
@@ -106,7 +106,7 @@ pub struct Receipt {
 /// The outcome of a write.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct WriteOutcome {
-    /// The parts whose result is final.
+    /// The combined report of the parts whose result is final.
     pub report: WriteReport,
     /// Where those parts were committed.
     pub receipts: Vec<Receipt>,
@@ -142,7 +142,7 @@ pub fn limit_behind(reason: &str) -> Option<&'static str> {
 /// then calls `store`.
 pub trait WriteApi: Send + Sync {
     /// Returns an empty batch. Fails with [`ErrorCode::Overloaded`] while this node has no memory for writes, so call
-    /// it before using any memory.
+    /// it before allocating memory for the request.
     fn batch(&self) -> Result<LentBatch, ApiError>;
     /// The limits that a tenant's requests are decoded under.
     fn decode_limits(&self, tenant: &str) -> DecodeLimits;

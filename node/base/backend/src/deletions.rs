@@ -5,9 +5,10 @@ use quorate_attribute::Window;
 use quorate_proto::ErrorCode;
 use quorate_records_api::Deletion;
 
-/// The most traces that one deletion may name.
+/// The maximum number of traces that one deletion may name.
 const MAX_DELETED_TRACES: usize = 1_000;
-/// The maximum number of ids that an audit record lists. A query is cut off after `MAX_RECORDED_CHARS` characters.
+/// The maximum number of trace ids that an audit record lists. A query in an audit record is truncated to
+/// `MAX_RECORDED_CHARS` characters.
 const MAX_RECORDED_IDS: usize = 10;
 const MAX_RECORDED_CHARS: usize = 1_000;
 

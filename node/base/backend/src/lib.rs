@@ -1,7 +1,7 @@
 //! All APIs of a running node in one value, which frontends call.
 //!
 //! Only frontends and the server import this crate. A feature with large dependencies declares its trait in a crate of
-//! its own, as the ruler does, so that a change to it doesn't rebuild everything that imports `quorate_api`.
+//! its own, as the ruler does, so that a change to the feature doesn't rebuild everything that imports `quorate_api`.
 
 mod deletions;
 
@@ -25,7 +25,7 @@ pub struct Apis {
     pub write: Arc<dyn WriteApi>,
     /// Configures how pushed samples are cleaned.
     pub cleaning: Arc<dyn CleaningApi>,
-    /// Keeps the groups of the Pushgateway's API.
+    /// Stores the groups of metrics that are pushed through the Pushgateway's API.
     pub pushgateway: Arc<dyn PushgatewayApi>,
     /// Serves queries.
     pub query: Arc<dyn QueryApi>,
@@ -37,7 +37,7 @@ pub struct Apis {
     pub membership: Arc<dyn MembershipApi>,
     /// Makes backups, and resumes a restored cluster.
     pub backups: Arc<dyn BackupApi>,
-    /// Revives the cluster after a lost majority.
+    /// Recovers the cluster after a lost majority.
     pub recovery: Arc<dyn RecoveryApi>,
     /// Administration of credentials.
     pub access: Arc<dyn AccessApi>,
@@ -51,14 +51,15 @@ pub struct Apis {
     pub traces: Arc<dyn TraceApi>,
     /// Stores and finds log lines.
     pub lines: Arc<dyn LineApi>,
-    /// Explains, diagnoses and advises.
+    /// Explains queries, diagnoses alerts and gives advice.
     pub analysis: Arc<dyn AnalysisApi>,
-    /// Returns the reasons why the node is not ready; none if it is ready.
+    /// Returns the reasons why the node is not ready. The list is empty if the node is ready.
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
 }
 
 impl Apis {
-    /// Deletes spans if the admin API is enabled, with a record in the audit log. A backup is made first, unless `no_backup`.
+    /// Deletes spans if the admin API is enabled, with a record in the audit log. A backup is made first, unless
+    /// `no_backup` is set.
     pub async fn delete_spans(
         &self,
         mut caller: Caller,
@@ -93,7 +94,7 @@ impl Apis {
         self.lines.delete(&caller, selection, grant.asks(what)).await
     }
 
-    /// The status of the archive, with the reads of all nodes that respond.
+    /// Returns the status of the archive, with the read statistics of all nodes that respond.
     pub async fn archive_status(&self) -> Result<ArchiveStatus, ApiError> {
         let mut status = self.backups.archive_status().await?;
         if status.is_used {

@@ -13,7 +13,7 @@ use crate::sections::Config;
 use crate::store::{BackupConfig, StoreConfig};
 use crate::text_input::read_text;
 
-/// The keys that a first cluster needs. `-h` shows only their flags, and `--help` shows all.
+/// The keys that are needed to set up a simple cluster. `-h` shows only their flags, and `--help` shows all flags.
 const BASIC_KEYS: [&str; 11] = [
     "node_id",
     "data_dir",
@@ -33,7 +33,7 @@ const BASIC_KEYS: [&str; 11] = [
 pub struct ServerArgs {
     /// The configuration file.
     pub config: Option<PathBuf>,
-    /// Given flags by key.
+    /// The values of the flags that were given, indexed by their configuration keys.
     pub flags: BTreeMap<String, String>,
 }
 
@@ -159,7 +159,7 @@ impl clap::FromArgMatches for ServerArgs {
     }
 }
 
-/// One error that lists the problems of a file, each on a line that begins with the file's name.
+/// Returns one error that lists the problems of a file, each on a line that begins with the file's name.
 pub fn file_errors(file: &Path, problems: &[impl std::fmt::Display]) -> anyhow::Error {
     let lines = problems
         .iter()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Units from large to small with their length in milliseconds.
+/// The units from large to small, each with its length in milliseconds.
 const UNITS: [(&str, u64); 7] = [
     ("y", 365 * 86_400_000),
     ("w", 7 * 86_400_000),

@@ -28,13 +28,13 @@ peers:
 /// A key or a section of the configuration, as it is declared.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Key {
-    /// Its path, such as `write.balance`.
+    /// The key's path, such as `write.balance`.
     pub path: String,
-    /// Its help text, in one line.
+    /// The key's help text, in one line.
     pub help: String,
     /// A description of the values that the key accepts. A section has none.
     pub accepts: Option<&'static str>,
-    /// Its default as it is written in the file.
+    /// The key's default, as it is written in the file. It is empty for a section.
     pub default: String,
 }
 

@@ -21,7 +21,8 @@ fn read(text: &str) -> Result<(String, Scope), String> {
 
 impl Setting for GroupRoles {
     fn set(&mut self, text: &str) -> Result<(), String> {
-        // An LDAP group name contains commas itself, so only a comma after a role is a separator.
+        // An LDAP group name such as `cn=ops,dc=example` contains commas itself. So a comma that follows `NAME=VALUE`
+        // is a separator only if the value looks like a role.
         let is_role = |value: &str| value.contains('@') || Role::ALL.iter().any(|role| role.name() == value);
         let mut all = Vec::new();
         let mut item = String::new();

@@ -43,8 +43,8 @@ impl LineOptions {
             return Err(format!("expected extra_label at most {MAX_EXTRA_LABELS} times"));
         }
         if !options.parameters.is_empty() {
-            // Check the parameters now. Otherwise the decoder would refuse them with each message, and all messages
-            // would be skipped.
+            // Check the parameters now, by decoding an empty message. Otherwise the decoder would refuse invalid
+            // parameters with each message, and all messages would be skipped.
             let context = LineContext {
                 limits: LineLimits::DEFAULT,
                 max_memory_bytes: usize::MAX,

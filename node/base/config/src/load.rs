@@ -19,7 +19,7 @@ pub struct Sources<'a> {
     pub file: Option<(&'a str, &'a str)>,
     /// Looks up an environment variable.
     pub environment: Option<Environment<'a>>,
-    /// Given flags by key, e.g. `write.balance`.
+    /// The values of the flags that were given, indexed by their configuration keys, such as `write.balance`.
     pub flags: BTreeMap<String, String>,
 }
 
@@ -152,7 +152,8 @@ impl Loader {
         }
     }
 
-    /// Splits the document into values by key. It recurses into the keys that are sections.
+    /// Collects the values of the YAML document into `given`, indexed by their full keys, such as `write.balance`.
+    /// Recurses into the keys that are sections.
     fn flatten<'a>(
         &mut self,
         file: &str,

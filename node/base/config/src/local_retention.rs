@@ -1,5 +1,6 @@
-//! Which local retentions are refused, and which get a warning. The configuration and `quorate cluster limits set` share
-//! these rules.
+//! Decides which local retentions are refused, and which get a warning. A *local retention* is how long data stays on
+//! the nodes before it exists only in the archive. The configuration and `quorate cluster limits set` share these
+//! rules.
 
 use quorate_api::Limit;
 use quorate_api::limits::{
@@ -15,10 +16,11 @@ pub const MIN_SAMPLES_MS: u64 = DAY_MS;
 /// How far back `anomaly_score` and `forecast` read, rounded up. They read two weeks that end up to three hours ago.
 const HISTORY_MS: u64 = 15 * DAY_MS;
 
-/// The two limits that decide how long the data of a signal stays on the nodes, and how long it is kept at all.
+/// The two limits that decide how long one kind of data (samples, spans or lines) stays on the nodes, and how long it
+/// is kept at all.
 #[derive(Debug, Clone, Copy)]
 pub struct LocalRetention {
-    /// The name of the data in messages.
+    /// The name that messages use for this kind of data, such as "samples".
     pub signal: &'static str,
     /// The limit for how long the data stays on the nodes.
     pub limit: &'static Limit,
@@ -26,7 +28,7 @@ pub struct LocalRetention {
     pub retention: &'static Limit,
 }
 
-/// The local retention of each signal.
+/// The local retentions of samples, spans and lines.
 pub const ALL: [LocalRetention; 3] = [
     LocalRetention {
         signal: "samples",
@@ -55,8 +57,8 @@ impl LocalRetention {
         self.limit.name == LOCAL_RETENTION.name
     }
 
-    /// Returns why the limit can't have this value, if it can't. `has_store` says whether the node has a `store.url`,
-    /// and `has_schedule` whether it has scheduled backups.
+    /// Returns why the limit can't have this value, or `None` if it can. `has_store` says whether the node has a
+    /// `store.url`, and `has_schedule` whether it has scheduled backups.
     pub fn refusal(&self, value_ms: u64, has_store: bool, has_schedule: bool) -> Option<String> {
         let signal = self.signal;
         if value_ms == 0 {

@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use glob::Pattern;
 use quorate_sorting::Order as _;
 
-/// The most files that a pattern or a folder may expand to.
+/// The maximum number of files that a pattern or a folder may expand to.
 pub const MAX_FILES: usize = 100_000;
 
 fn has_wildcard(part: Component<'_>) -> bool {
@@ -19,7 +19,7 @@ pub fn is_pattern(folder: &Path, path: &Path) -> bool {
     path.components().any(has_wildcard) && !folder.join(path).exists()
 }
 
-/// The folder before the first wildcard.
+/// Returns the leading components of a pattern that have no wildcard.
 pub fn fixed_part(pattern: &Path) -> PathBuf {
     pattern
         .components()
@@ -77,8 +77,8 @@ pub fn names_in(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(names)
 }
 
-/// Compiles one part of a pattern in Go's syntax, which writes `[^a]` for `[!a]`, escapes with a backslash, and treats
-/// `**` as `*`.
+/// Compiles one component of a path pattern in Go's syntax. Unlike the `glob` crate, Go writes `[^a]` for `[!a]`,
+/// escapes with a backslash, and treats `**` as `*`.
 fn compile(part: &str) -> Result<Pattern, glob::PatternError> {
     let mut translated = String::new();
     let mut characters = part.chars().peekable();

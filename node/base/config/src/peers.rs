@@ -7,15 +7,15 @@ use quorate_yaml::{Node, Value};
 /// One node of the cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Peer {
-    /// Its `node_id`.
+    /// The node's `node_id`.
     pub id: u64,
     /// The address of the node's gRPC port.
     pub grpc: HostPort,
     /// The address of the node's HTTP port.
     pub http: Option<HostPort>,
-    /// Its failure domain.
+    /// The node's failure domain.
     pub zone: Option<String>,
-    /// Its share of data and load, relative to the others; 1 if absent.
+    /// The node's share of data and load, relative to the other nodes. The default is 1.
     pub weight: Option<f64>,
 }
 
@@ -111,7 +111,7 @@ impl Setting for Peers {
     }
 }
 
-/// Reports the last of `peers` if an earlier peer has the same id or address.
+/// Reports a problem if the last of `peers` has the same id or address as an earlier peer.
 fn repeated(peers: &[Peer], position: usize, item: &Node, problems: &mut Vec<Problem>) {
     let Some((last, before)) = peers.split_last() else {
         return;
@@ -149,7 +149,8 @@ fn repeated(peers: &[Peer], position: usize, item: &Node, problems: &mut Vec<Pro
     }
 }
 
-/// Checks a whole list for the same things as [`repeated`], for sources that have no line numbers.
+/// Checks a whole list for the same duplicates as [`repeated`], and against `MAX_PEERS`. It is used for sources that
+/// have no line numbers.
 fn checked(peers: Vec<Peer>) -> Result<Vec<Peer>, String> {
     if peers.len() > MAX_PEERS {
         return Err(format!(

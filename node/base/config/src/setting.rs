@@ -73,7 +73,8 @@ pub(super) trait Visit {
     fn visit(&mut self, path: &str, doc: &[&'static str], visitor: &mut dyn FnMut(Item<'_>));
 }
 
-/// Declares a section: the struct, its defaults and its [`Visit`], from one list.
+/// Declares a section of the configuration. From one list of fields, it generates the struct, its defaults and its
+/// [`Visit`] implementation.
 macro_rules! section {
     (
         $(#[doc = $about:literal])+

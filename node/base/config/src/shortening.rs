@@ -8,7 +8,7 @@ use crate::local_retention;
 /// A retention that a change of limits shortens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Shortening {
-    /// The name of the data in messages.
+    /// The name that messages use for this kind of data, such as "samples".
     pub signal: &'static str,
     /// The retention's limit.
     pub limit: &'static Limit,
@@ -20,7 +20,7 @@ pub struct Shortening {
     pub removes_override: bool,
 }
 
-/// Whether `name` is the retention of a signal.
+/// Whether `name` is the limit for the retention of samples, spans or lines.
 pub fn is_retention(name: &str) -> bool {
     local_retention::ALL
         .iter()

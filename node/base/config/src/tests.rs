@@ -179,7 +179,7 @@ limits:
 fn each_contradiction_is_named_with_its_line() {
     let peers = "peers: [{id: 1, grpc: a:1}, {id: 2, grpc: b:1}, {id: 3, grpc: c:1}]\ninsecure: true\ngrpc_listen: 10.0.0.1:7401\n";
     let cases: &[(&str, &str, &str)] = &[
-        // The cases are appended to `ONE`, so their first line is line 3.
+        // Most cases are appended to `ONE`, so their first line is line 3.
         (
             "",
             "node_id: 0\n",

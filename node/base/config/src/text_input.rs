@@ -1,4 +1,5 @@
-//! Reads text in the encodings that editors save it in: UTF-8 with or without a byte-order mark, or UTF-16, as Windows has it.
+//! Reads text in the encodings that editors save it in: UTF-8 with or without a byte-order mark, or UTF-16, which is
+//! common on Windows.
 //!
 //! Everything that reads text from users goes through here, so that the same file means the same everywhere.
 
@@ -136,7 +137,7 @@ fn recognise(first: &[u8]) -> io::Result<(Form, usize)> {
     })
 }
 
-/// Reads a whole text of up to `max_bytes` bytes.
+/// Reads a whole text. Fails if it has more than `max_bytes` bytes as UTF-8.
 pub fn read_text(input: impl Read, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
     TextInput::new(input)
@@ -155,7 +156,7 @@ pub fn read_text(input: impl Read, max_bytes: u64) -> io::Result<String> {
             .map_or(0, |at| at + 1);
         not_utf8(line as u64, &error.as_bytes()[start..])
     })?;
-    // Classic Mac OS ends lines with a carriage return.
+    // Classic Mac OS ends lines with a carriage return alone. Such line ends are converted to line feeds.
     Ok(if text.contains('\r') && !text.contains('\n') {
         text.replace('\r', "\n")
     } else {

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use crate::duration;
 
-/// A time in RFC 3339 or Unix seconds, as milliseconds since the Unix epoch.
+/// Parses a time in RFC 3339 or Unix seconds, and returns it as milliseconds since the Unix epoch.
 pub fn parse_timestamp(text: &str) -> Result<i64, String> {
     let expected = || "expected a time like 2026-11-21T12:00:00Z or 1763726400.5 (Unix seconds)".to_owned();
     if let Ok(seconds) = text.parse::<f64>() {
@@ -21,7 +21,8 @@ pub fn parse_timestamp(text: &str) -> Result<i64, String> {
         .map_err(|_| expected())
 }
 
-/// A time as [`parse_timestamp`] reads it, `now`, or a duration from now, such as `now-1h` or `-7d`.
+/// Parses a time, and returns it as milliseconds since the Unix epoch. The text may be a time that [`parse_timestamp`]
+/// accepts, `now`, or a duration from now, such as `now-1h` or `-7d`.
 pub fn parse(text: &str, now_ms: i64) -> Result<i64, String> {
     let offset = text.strip_prefix("now").unwrap_or(text);
     let offset_ms = |sign| {

@@ -48,7 +48,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// Returns a copy of this context in which samples go through `write`.
+    /// Returns a copy of this context that writes samples through `write`.
     pub fn with_write(&self, write: Arc<dyn WriteApi>) -> Context {
         Context {
             write,

@@ -1,7 +1,7 @@
 //! The metrics of this process, served at `/metrics`.
 //!
-//! Figures that change with each request are counted here as it happens. Figures that are already kept elsewhere, such
-//! as a group's term or the memory of the process, are collected at each scrape.
+//! Figures that change with each request are counted here when the request is handled. Figures that are already kept
+//! elsewhere, such as a group's term or the memory of the process, are collected at each scrape.
 
 mod process;
 mod queues;
@@ -66,7 +66,7 @@ struct HandlerLabels {
     handler: &'static str,
 }
 
-/// Counters, gauges and histograms, and what is collected at a scrape.
+/// The node's counters, gauges and histograms, and the collectors that run at each scrape.
 pub struct Metrics {
     registry: RwLock<Registry>,
     rejected: Family<ReasonLabels, Counter>,
@@ -184,13 +184,14 @@ impl Metrics {
         &self.inflight
     }
 
-    /// Returns the budget of bytes in flight for spans and log lines. It is separate, so that a flood of them never
-    /// gets samples refused.
+    /// Returns the budget of bytes in flight for spans and log lines. It is separate from the budget for samples, so
+    /// that a flood of spans or lines never causes samples to be refused.
     pub fn span_bytes_in_flight(&self) -> &BytesInFlight {
         &self.span_inflight
     }
 
-    /// Returns the budget for the bytes that read requests hold until they are answered: their forms and long URLs.
+    /// Returns the budget for the bytes that read requests hold until they are answered: their form-encoded bodies and
+    /// long URLs.
     pub fn read_bytes_in_flight(&self) -> &BytesInFlight {
         &self.read_inflight
     }

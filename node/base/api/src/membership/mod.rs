@@ -82,7 +82,8 @@ fn write_value(f: &mut fmt::Formatter<'_>, key: &str, value: Option<impl fmt::Di
 pub trait MembershipApi: Send + Sync {
     /// Returns the nodes, the placement and the moves as this node sees them. Needs no quorum.
     fn status(&self) -> BoxFuture<'_, Result<MembershipStatus, ApiError>>;
-    /// Whether a replica is moving or damaged, or a node isn't active or is in maintenance. It asks no other node.
+    /// Whether any replica is moving or damaged, or any node is in maintenance or isn't active. This is answered
+    /// without asking other nodes.
     fn is_changing(&self) -> bool;
     /// The addresses of all members.
     fn endpoints(&self) -> Result<Vec<NodeEndpoint>, ApiError>;

@@ -19,7 +19,8 @@ pub(super) struct Checker<'a> {
 }
 
 impl Checker<'_> {
-    /// Reports `message` unless `holds`. The error points at the first of `keys` that was given anywhere.
+    /// Reports `message` as an error unless `holds` is true. The error points at the first of `keys` that was given
+    /// anywhere. Nothing is reported if one of `keys` is in `bad`, which lists the keys whose values can't be read.
     pub(super) fn require(&mut self, keys: &[&str], holds: bool, message: impl FnOnce() -> String) {
         if let Some(error) = self.error_unless(keys, holds, message) {
             self.findings.errors.push(error);

@@ -23,7 +23,8 @@ use super::setting::Setting;
 use super::values::{ByteSize, HostPort};
 use crate::sections::Config;
 
-/// Checks values and their relations. Checks that involve a key in `bad` are skipped.
+/// Checks values and their relations. `bad` lists the keys whose values can't be read, and checks that involve such a
+/// key are skipped.
 pub(super) fn check(config: &Config, origins: &BTreeMap<String, Origin>, bad: &[String]) -> Findings {
     let mut checker = Checker {
         origins,
@@ -290,7 +291,8 @@ impl Checker<'_> {
         }
         let nodes = config.peers.0.len().max(1);
         let factor = config.replication_factor;
-        // The number of nodes is unknown if `peers` can't be read, and a factor out of range has its own error.
+        // The factor is compared with the number of nodes only if both are valid. The number of nodes is unknown if
+        // `peers` can't be read, and a factor that is out of range has its own error.
         let is_comparable = !self.bad.iter().any(|key| key == "peers") && (1..=7).contains(&factor);
         let found = if given(self.origins, "replication_factor") {
             factor.to_string()

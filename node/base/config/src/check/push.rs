@@ -1,4 +1,4 @@
-//! Relations between the keys of `otlp`, `sockets`, `pushgateway` and `kafka`.
+//! Checks the relations between the keys of `otlp`, `sockets`, `pushgateway` and `kafka`.
 
 use std::time::Duration;
 

@@ -10,8 +10,8 @@ use crate::values::ByteSize;
 
 impl Checker<'_> {
     pub(super) fn local_retentions(&mut self, config: &Config) {
-        // A node that restores a backup is treated as if it had a store and a schedule. A restored cluster gets its
-        // limits from the backup, and a rehearsal of a restore has no store of its own.
+        // A node that restores a backup is treated as if it had a store and a backup schedule. That is because a
+        // restored cluster gets its limits from the backup, and a trial restore has no store of its own.
         let restores = config.restore_from.is_some();
         let has_store = restores || config.store.url.is_some();
         let has_schedule = restores || !config.backup.interval.is_zero();

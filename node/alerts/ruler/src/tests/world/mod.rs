@@ -63,7 +63,7 @@ receivers: [{name: phone, webhook_configs: [{url: 'http://phone.test'}]}]
 pub(super) struct Delivery {
     pub(super) id: String,
     pub(super) receiver: String,
-    /// If the receiver has an on-call schedule, the name of the person's receiver whose integration was used.
+    /// If `receiver` has an on-call schedule, the name of the receiver whose integration was used on its behalf.
     pub(super) owner: Option<String>,
     pub(super) node: usize,
     /// When the node began to send the notification.
@@ -98,7 +98,7 @@ enum Health {
 pub(super) enum Trouble {
     /// Leaders are killed, paused and cut off; elections and receivers are slow at times.
     Any,
-    /// Leaders are killed, one at a time. Elections take up to twice the longest election timeout.
+    /// Leaders are killed, one at a time. Elections take less than a second, unless `has_long_elections` is set.
     Kills,
 }
 
@@ -525,8 +525,8 @@ impl World {
         // Outages in the last minute are left out, because a notification may take up to a minute.
         let notified_until_ms = self.state.lock().ended_at_ms - 60_000;
         let mut outages = Vec::new();
-        // The phase of a group follows from its name. The expected start of an alert is the group's first tick in the
-        // outage of each period.
+        // The *phase* of a group, which is the offset of its evaluations within the interval, is derived from its name.
+        // The expected start of an alert is the group's first evaluation in the outage of each period.
         let usual = (0..INSTANCES).map(|instance| ("default", instance, instance.to_string()));
         let storm = (0..STORM).map(|at| ("storm", 0, format!("s{at}")));
         for (tenant, instance, name) in usual.chain(storm.filter(|_| self.setting.has_storm)) {
@@ -664,13 +664,13 @@ impl State {
         self.elected.send_replace(Election { term, node });
     }
 
-    /// Tells a node whether it leads.
+    /// Lets a node learn whether it is the leader.
     fn learn(&self, node: usize) {
         let lead_term = (self.leader == Some(node)).then_some(self.term);
         self.nodes[node].lead_term.send_replace(lead_term);
     }
 
-    /// Lets a node continue. A node that was paused may act as the leader again until it learns that it was replaced.
+    /// Lets a node continue. If the node was paused, it may be elected as the leader again, in a new term.
     fn recover(&mut self, node: usize, was_paused: bool) {
         if was_paused && self.dice.random() {
             let other = self.leader;
