@@ -51,7 +51,7 @@ pub struct Apis {
     pub traces: Arc<dyn TraceApi>,
     /// Stores and finds log lines.
     pub lines: Arc<dyn LineApi>,
-    /// Explains queries, diagnoses alerts and gives advice.
+    /// Explains unusual values, diagnoses alerts, and advises on which data could be reduced.
     pub analysis: Arc<dyn AnalysisApi>,
     /// Returns the reasons why the node is not ready. The list is empty if the node is ready.
     pub pending: Arc<dyn Fn() -> Vec<String> + Send + Sync>,

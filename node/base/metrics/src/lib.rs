@@ -267,7 +267,7 @@ impl WriteObserver for Metrics {
     }
 }
 
-/// Metrics that follow from the configuration, and the bytes in flight next to their limits.
+/// Collects the limits that the configuration sets, and the current bytes in flight.
 #[derive(Debug)]
 struct Fixed {
     inflight: BytesInFlight,

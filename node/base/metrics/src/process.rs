@@ -1,4 +1,4 @@
-//! The `process_*` metrics that Prometheus's own clients give, from `/proc/self`.
+//! The `process_*` metrics that Prometheus's client libraries export, read from `/proc/self`.
 
 use std::fmt;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -9,7 +9,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
-/// Reads `/proc/self` at each scrape. What can't be read is left out.
+/// Reads `/proc/self` at each scrape. Metrics that can't be read are left out.
 #[derive(Debug)]
 pub(super) struct ProcessCollector {
     started_at_seconds: f64,

@@ -11,7 +11,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use quorate_runtime::{FairQueue, QueueStats};
 
-/// The name and the help of a gauge, and its value for a queue.
+/// A gauge's name, its help text, and the function that reads its value from a queue's statistics.
 type QueueGauge = (&'static str, &'static str, fn(&QueueStats) -> usize);
 
 const GAUGES: [QueueGauge; 2] = [

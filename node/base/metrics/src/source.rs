@@ -1,4 +1,4 @@
-//! Metrics of the node's core, read at the scrape.
+//! The metrics of the node's groups, links and tenants, which are read at each scrape.
 
 use std::fmt::{self, Debug};
 use std::sync::Arc;
@@ -26,15 +26,16 @@ pub struct CoreMetrics {
     pub tenants: Vec<TenantMetrics>,
     /// How long the log writer's synced writes took, in seconds.
     pub log_sync: HistogramMetrics,
-    /// Gauges of the whole node: full name with unit, help, value.
+    /// The gauges of the whole node. Each has its full name including the unit, its help text and its value.
     pub gauges: Vec<(&'static str, &'static str, f64)>,
-    /// Counters of the whole node: full name without `_total`, help, value.
+    /// The counters of the whole node. Each has its full name without `_total`, its help text and its value.
     pub counters: Vec<(&'static str, &'static str, u64)>,
-    /// Counters of the whole node by reason: full name without `_total`, help, reasons and values.
+    /// The counters of the whole node that have the label `reason`. Each has its full name without `_total`, its help
+    /// text, and its value for each reason.
     pub by_reason: Vec<(&'static str, &'static str, Reasons)>,
 }
 
-/// The connections that this node opens to another.
+/// The metrics of the link from this node to another node.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct LinkMetrics {
     /// The id of this node.
@@ -43,7 +44,7 @@ pub struct LinkMetrics {
     pub to: u64,
     /// Whether this node can connect directly. This is true for a slow link too.
     pub is_up: bool,
-    /// Whether the round trip is too long.
+    /// Whether the link counts as slow, because its round-trip time is too long.
     pub is_slow: bool,
     /// Whether requests go through a third node.
     pub is_relayed: bool,
@@ -80,7 +81,7 @@ pub struct HistogramMetrics {
 /// Metrics of one group's replica on this node.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct GroupMetrics {
-    /// 0 is the meta group; shards count from 1.
+    /// The group's id. 0 is the meta group, and shards are numbered from 1.
     pub group: u32,
     /// Raft term.
     pub term: u64,
@@ -98,7 +99,7 @@ pub struct GroupMetrics {
     pub applied_index: u64,
     /// The newest entry that is flushed, so that storage no longer needs the log for it.
     pub flushed_index: u64,
-    /// Newest entry that is gone from the log.
+    /// The newest entry that has been purged from the log.
     pub purged_index: u64,
     /// Series that are not retired.
     pub series: u64,
@@ -112,7 +113,7 @@ pub struct GroupMetrics {
     pub stored_samples: u64,
     /// The bytes that the stored samples take before block compression.
     pub stored_bytes: u64,
-    /// Proposals waiting for a batch.
+    /// The number of proposals that wait to be batched.
     pub queue_depth: u64,
 }
 

@@ -19,7 +19,8 @@ pub(super) fn from_open_metrics(text: &str) -> String {
                 out.push_str(line);
                 out.push('\n');
             }
-            // `HELP` comes before `TYPE`, but its name depends on the type, so it is held back.
+            // The `HELP` line comes before the `TYPE` line, but the metric name in it depends on the type. So the
+            // `HELP` line is held back until the type is known.
             Some(("HELP", _, text)) => help = Some(text),
             Some(("TYPE", name, kind)) => {
                 let (suffix, kind) = match kind {
@@ -36,7 +37,7 @@ pub(super) fn from_open_metrics(text: &str) -> String {
                 }
                 out.push_str(&format!("# TYPE {name}{suffix} {kind}\n"));
             }
-            // Prometheus's format has no `UNIT` or `EOF` line.
+            // Other comment lines are dropped, because Prometheus's format has no `UNIT` or `EOF` line.
             Some(_) => {}
         }
     }

@@ -1,4 +1,4 @@
-//! The wall clock, as an argument, so that tests can set it.
+//! The wall clock as a trait, so that tests can replace it.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

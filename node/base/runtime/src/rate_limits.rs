@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// The size of a bucket, in seconds of the tenant's rate. A tenant that was quiet may send this much at once.
+/// The size of a tenant's token bucket, in seconds of the tenant's rate. A tenant that was quiet may send this much at
+/// once.
 const BURST_SECONDS: f64 = 10.0;
 /// Beyond this number of tenants, the buckets of idle ones are dropped.
 const MAX_TENANTS: usize = 10_000;
@@ -87,7 +88,8 @@ mod tests {
         let end = start + Duration::from_secs(100);
         assert!(limits.take("u", 1, 1_000, end).is_ok());
         assert!(limits.take("t", 1_000_000, 0, end).is_ok(), "no limit");
-        // A request that is larger than the whole bucket passes, and is paid for afterwards.
+        // A request that is larger than the whole bucket passes. Later requests are refused until the bucket has
+        // refilled above zero.
         let later = end + Duration::from_secs(60);
         assert!(limits.take("t", 30_000, 1_000, later).is_ok());
         let after = |seconds| limits.take("t", 1, 1_000, later + Duration::from_secs(seconds));

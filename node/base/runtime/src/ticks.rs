@@ -13,9 +13,9 @@ pub fn next_tick(period: Duration) -> Sleep {
     tokio::time::sleep_until(now + until_multiple(tick_time(now), period))
 }
 
-/// Converts an instant to the time on the grid of [`next_tick`]. That time is set to the Unix time once, and is
-/// monotonic from then on. So nodes whose clocks agree have the same ticks, although correctness doesn't depend on
-/// this.
+/// Converts an instant to the time on the grid of [`next_tick`]. That time starts from the Unix time at the first call,
+/// and is monotonic from then on. So nodes whose clocks agree have the same ticks, although correctness doesn't depend
+/// on this.
 pub fn tick_time(at: Instant) -> Duration {
     static START: OnceLock<(Instant, Duration)> = OnceLock::new();
     let (start, unix_time) = *START.get_or_init(|| (at, unix_time()));
@@ -27,7 +27,7 @@ pub fn unix_time() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// How long it is from `since` to the next multiple of `period`.
+/// Returns the duration from the time `since` to the next multiple of `period`.
 pub fn until_multiple(since: Duration, period: Duration) -> Duration {
     let into_ns = since.as_nanos().checked_rem(period.as_nanos()).unwrap_or(0);
     period - Duration::from_nanos(u64::try_from(into_ns).unwrap_or(0))

@@ -8,9 +8,9 @@ use zstd_safe::{DCtx, InBuffer, OutBuffer};
 
 use crate::off_worker;
 
-/// The size from which a body is decompressed or decoded with [`off_worker`], because the work then takes milliseconds.
+/// A body above this size is decompressed or decoded with [`off_worker`], because the work then takes milliseconds.
 pub const LARGE_BODY_BYTES: usize = 256 << 10;
-/// How much is unpacked at a time.
+/// The number of bytes that are decompressed at a time.
 const STEP_BYTES: u64 = 64 << 10;
 /// The magic bytes at the start of Snappy's stream format.
 const SNAPPY_STREAM: &[u8] = b"\xff\x06\0\0sNaPpY";
@@ -22,7 +22,7 @@ const LZ4_FRAME: &[u8] = b"\x04\x22\x4d\x18";
 pub enum Encoding {
     /// One or more concatenated gzip members.
     Gzip,
-    /// A gzip stream of whole lines that was flushed and not closed.
+    /// A gzip stream that was flushed but not closed, so it lacks its trailer. It must end after a whole line.
     FlushedGzip,
     /// The zlib format, which HTTP calls `deflate`.
     Deflate,
@@ -137,8 +137,8 @@ fn unpack_snappy_block<A: MemoryAccount>(
     }
 }
 
-/// Whether an LZ4 frame lacks the four zero bytes that end it. The decoder would accept a frame that is cut between two
-/// blocks.
+/// Whether an LZ4 frame lacks the four zero bytes that end it. This is checked here because the decoder would accept a
+/// frame that is truncated between two blocks.
 fn is_cut_lz4(body: &[u8]) -> bool {
     const HAS_CHECKSUM: u8 = 4;
     let Some(frame) = body.strip_prefix(LZ4_FRAME) else {

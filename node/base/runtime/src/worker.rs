@@ -1,4 +1,4 @@
-//! Long work in async code.
+//! Runs long CPU-bound work from async code without delaying other tasks.
 
 use quorate_lanes::at_low_priority;
 use tokio::runtime::{Handle, RuntimeFlavor};

@@ -18,8 +18,8 @@ pub struct Target {
 }
 
 impl Target {
-    /// Signals that a message of the response has arrived. Call this before allocating memory for the message: from
-    /// then on, no other replica's response to the same read is received.
+    /// Signals that the first message of the response has arrived. From then on, no other replica's response to the
+    /// same read is received. So call this before allocating memory for the message.
     pub fn responds(&self) {
         self.responded.get_or_init(Instant::now);
     }
@@ -47,7 +47,8 @@ impl<F: Future> Attempt<F> {
         }
     }
 
-    /// Waits until the response begins, or returns the result if the read ends by then.
+    /// Waits until the response begins, and then returns `None`. If the read has ended by then, returns its result
+    /// instead.
     pub(super) async fn response(&mut self) -> Option<F::Output> {
         poll_fn(|context| match self.read.as_mut().poll(context) {
             Poll::Ready(result) => Poll::Ready(Some(result)),

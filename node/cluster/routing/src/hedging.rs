@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// The number of reads that earn one hedge, so at most 5 % of the reads are hedged.
+/// The number of reads that add one hedge to the budget, so at most 5 % of the reads are hedged.
 const READS_PER_HEDGE: u32 = 20;
 /// The maximum number of hedges in the budget, so that a slow cluster doesn't get a burst of additional reads.
 const MAX_SAVED_HEDGES: u32 = 10;
@@ -20,7 +20,7 @@ const MIN_DELAY: Duration = Duration::from_millis(5);
 pub enum ReadKind {
     /// The series of a shard.
     Series,
-    /// A part of a query.
+    /// A pushed-down subexpression of a query.
     Part,
     /// Exemplars or metadata.
     Extras,
@@ -48,13 +48,14 @@ pub(super) struct Hedging {
 }
 
 impl Hedging {
-    /// Counts a read, and returns after what time it should be hedged.
+    /// Counts a read, and returns after what time it should be hedged. Returns `None` while the percentile for this
+    /// kind of read is unknown.
     pub(super) fn begin(&mut self, kind: ReadKind) -> Option<Duration> {
         self.saved_reads = (self.saved_reads + 1).min(MAX_SAVED_HEDGES * READS_PER_HEDGE);
         Some(self.latencies.get(&kind)?.p95?.max(MIN_DELAY))
     }
 
-    /// Takes one hedge from the budget, if it has one.
+    /// Takes one hedge from the budget. Returns `false` if the budget has none.
     pub(super) fn try_spend(&mut self) -> bool {
         let left = self.saved_reads.checked_sub(READS_PER_HEDGE);
         self.saved_reads = left.unwrap_or(self.saved_reads);

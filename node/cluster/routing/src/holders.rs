@@ -1,11 +1,11 @@
-//! Which replicas of a group may be read.
+//! Lists the replicas of a group that may be read, in order of preference.
 
 use quorate_api::ApiError;
 use quorate_cluster::meta::{GroupInfo, Members, NodeState, ReplicaRole};
 use quorate_cluster::{Peers, View};
 use quorate_proto::ErrorCode;
 
-/// The nodes that may be asked for a group, in lists of decreasing preference. A list is used only if no node of an
+/// The nodes that may be asked to read a group, in lists of decreasing preference. A list is used only if no node of an
 /// earlier list responds.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Holders {
@@ -81,7 +81,7 @@ impl Holders {
         }
     }
 
-    /// Removes a node from all lists, because it is being asked.
+    /// Removes a node from all lists. Call this when the node is asked, so that it isn't chosen again.
     pub fn remove(&mut self, node: u64) {
         self.retain(|other| other != node);
     }
@@ -96,7 +96,7 @@ pub fn serves(role: ReplicaRole) -> bool {
     }
 }
 
-/// Whether `node` is among the first to be asked for a group.
+/// Whether `node` belongs in `Holders::preferred` for a group: it is active and holds a voter.
 pub fn is_preferred(group: &GroupInfo, members: &Members, node: u64) -> bool {
     group.on(node).is_some() && members.state(node) == NodeState::Active
 }

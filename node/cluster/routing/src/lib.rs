@@ -49,17 +49,17 @@ pub struct GroupRead {
     pub group: u32,
     /// What is read.
     pub kind: ReadKind,
-    /// After the deadline no further replica is asked. The first replica is always asked.
+    /// The time after which no further replica is asked. The first replica is asked even after this time.
     pub deadline: Instant,
 }
 
-/// How the replicas failed when each was asked once.
+/// A summary of the failures in one round of asking each replica once.
 #[derive(Default)]
 struct Failures {
     first: Option<ApiError>,
     /// Whether a replica failed only because it has to catch up.
     lagging: bool,
-    /// Whether a node doesn't serve the shard according to its own view.
+    /// Whether a node responded that, according to its own view of the placement, it doesn't serve the shard.
     moved: bool,
     /// Whether a node was too overloaded for the read.
     overloaded: bool,
@@ -83,8 +83,8 @@ impl Failures {
         if self.moved {
             return Some(failed + MOVE_SETTLES_WITHIN);
         }
-        // Only reads of records need the leader here. For a shard, the read index is known before its replicas are
-        // asked.
+        // Only reads of records can fail here because an election is in progress. For a shard, the read index is
+        // obtained before its replicas are asked.
         let needs_leader = matches!(kind, ReadKind::Trace | ReadKind::Search);
         (needs_leader && !self.overloaded).then_some(began + ELECTION_ENDS_WITHIN)
     }

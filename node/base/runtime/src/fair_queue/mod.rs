@@ -24,7 +24,7 @@ use state::State;
 #[derive(Debug, Clone)]
 pub struct FairQueue(Arc<Mutex<State>>);
 
-/// The right to run a request, which is freed when this is dropped.
+/// The right to run a request. Dropping the permit frees it for another request.
 #[derive(Debug)]
 #[must_use = "the permit is released when it is dropped"]
 pub struct Permit {

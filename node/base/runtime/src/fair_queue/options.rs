@@ -38,7 +38,7 @@ impl fmt::Display for Bound {
 /// The permits that a queue reserves for tenants with no running request, so that those tenants needn't wait at all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reserve {
-    /// A number of the `max_running` permits. It must be less than `max_running`.
+    /// Reserves this many of the `max_running` permits. The number must be less than `max_running`.
     Permits(usize),
     /// One permit for each tenant, in addition to `max_running`.
     OnePerTenant,

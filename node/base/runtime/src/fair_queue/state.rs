@@ -1,4 +1,4 @@
-//! Which requests run, and which one starts next.
+//! The state of a fair queue: which requests run, and which request starts next.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -34,8 +34,9 @@ struct Tenant {
     max_running: Bound,
     /// The waiting requests by their ids, which increase with each request.
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
-    /// The tick at which the tenant arrived, or last got or freed a permit. Freeing counts too. Otherwise a tenant
-    /// would get its permit straight back, ahead of a tenant that arrived while the request ran.
+    /// The logical time (`State::tick`) at which the tenant arrived, or last got or freed a permit. Freeing has to
+    /// count too. Otherwise a tenant would get its permit straight back, ahead of a tenant that arrived while the
+    /// request ran.
     served_at: u64,
 }
 
@@ -58,7 +59,7 @@ pub(super) struct State {
     options: QueueOptions,
     /// The tenants with a running or waiting request.
     tenants: HashMap<Arc<str>, Tenant>,
-    /// The tenants that have a rank.
+    /// The tenants that have a rank, which means that they have a waiting request and are below their own limit.
     ranked: BTreeMap<Rank, Arc<str>>,
     /// The number of tenants with a running request.
     running_tenants: usize,

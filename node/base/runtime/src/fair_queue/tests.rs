@@ -1,4 +1,4 @@
-//! The queue in virtual time.
+//! Tests of the fair queue, in virtual time.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};

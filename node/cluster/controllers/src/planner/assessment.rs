@@ -1,4 +1,4 @@
-//! Computes the plan from the meta state and a survey of the nodes.
+//! Computes the plan from the meta group's state and a *survey*, which is the collected reports of the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,8 +24,8 @@ pub(super) struct Assessment<'a> {
 }
 
 impl<'a> Assessment<'a> {
-    /// Decides which nodes are lost and plans the moves. `now_ms` is the Unix time, which is needed for maintenance
-    /// windows.
+    /// Decides which nodes are *lost*, which means that their replicas are rebuilt elsewhere, and plans the moves.
+    /// `now_ms` is the Unix time, which is needed for maintenance windows.
     pub(super) fn new(cluster: &'a Cluster, survey: &'a Survey, now_ms: i64) -> Result<Self, RingError> {
         let is_active = |node| cluster.members.state(node) == NodeState::Active;
         let down = cluster
@@ -96,7 +96,7 @@ pub(super) fn is_as_bootstrapped(cluster: &Cluster) -> bool {
 fn kind(group: GroupId) -> GroupKind {
     match group {
         META_GROUP => GroupKind::Meta,
-        // Record groups are as large as shards, so they count for the balance.
+        // Record groups are as large as shards, so they are balanced like shards.
         _ if is_shard(group) || is_record_group(group) => GroupKind::Shard,
         _ => GroupKind::Other,
     }

@@ -17,12 +17,14 @@ use super::stalls::is_given_up;
 const MAX_RECEIVING: usize = 2;
 /// The maximum number of replicas that are copied from one node at once. Repairs are counted separately here too.
 const MAX_SENDING: usize = 4;
-/// The maximum number of commands in one tick, because they are proposed one after the other and the survey ages meanwhile.
+/// The maximum number of commands in one round of planning. It is limited because the commands are proposed one after
+/// the other, and the survey gets stale meanwhile.
 const MAX_COMMANDS: usize = 32;
-/// The maximum number of leaders that change in one tick, because a new leader has to warm up.
+/// The maximum number of leaders that change in one round of planning. It is limited because a new leader has to warm
+/// up.
 const MAX_LEADER_CHANGES: usize = 4;
 
-/// Returns the commands that the leader of the meta group proposes in this tick, the most urgent first.
+/// Returns the commands that the leader of the meta group proposes in this round of planning, the most urgent first.
 pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
     let Assessment { cluster, plan, .. } = assessment;
     let mut changes: Vec<(GroupId, MoveCommand)> = Vec::new();
@@ -69,8 +71,8 @@ pub(super) fn commands(assessment: &Assessment, now_ms: i64) -> Vec<Command> {
     changes.chain(removals).take(MAX_COMMANDS).collect()
 }
 
-/// Returns the id of the group's move if it should be cancelled: it can't finish, isn't needed any more, or keeps a
-/// repair waiting.
+/// Returns the id of the group's move if the move should be cancelled: it can't finish, isn't needed any more, or keeps
+/// a repair waiting. Only a move that is still in the step `CatchingUp` is cancelled.
 fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> Option<u64> {
     let Assessment { cluster, survey, .. } = assessment;
     let moving = info.moving.as_ref()?;
@@ -102,15 +104,15 @@ fn move_to_cancel(assessment: &Assessment, group: GroupId, info: &GroupInfo) -> 
         .take_while(|planned| planned.reason == Reason::Repair);
     let restores_copies = moving.reason == MoveReason::Repair && !info.is_repairing();
     let delays_repair = !restores_copies && repairs.any(|planned| planned.group == group);
-    // A move that only removes voters is stranded if the voters that would stay have no majority among themselves, even
-    // though the current voters may still have one.
+    // A move that only removes voters can't finish if the voters that would stay have no majority among themselves,
+    // even though the current voters may still have one.
     let mut blocked = assessment.plan.blocked.iter();
     let is_stranded =
         joining.is_empty() && blocked.any(|b| b.group == group && b.obstacle == Obstacle::NoQuorum);
     (lacks_target || is_stalled || is_needless || delays_repair || is_stranded).then_some(moving.id)
 }
 
-/// The number of copies in progress. The key is the node and whether the copies are repairs.
+/// The number of copies in progress, keyed by the node and by whether the copies are repairs.
 #[derive(Default)]
 struct Copies {
     receiving: BTreeMap<(u64, bool), usize>,

@@ -75,7 +75,7 @@ pub enum HealingBlocked {
     /// The nodes that are down are in more than one zone.
     #[error("nodes in {zones} zones are down; start them, or remove those that are gone for good")]
     SeveralZones {
-        /// The number of those zones.
+        /// The number of zones that have a node that is down.
         zones: usize,
     },
     /// The node is lost, and at least one of its replicas can't be replaced.
@@ -134,8 +134,8 @@ impl Absence {
         self.missed_ms.first().copied().unwrap_or(0)
     }
 
-    /// Returns how long a majority of the voters has been unable to reach the node. A single voter isn't trusted,
-    /// because it may be the one that is cut off.
+    /// Returns how long a majority of the voters has been unable to reach the node, or `None` if there is no such
+    /// majority. A single voter isn't trusted, because it may be the one that is cut off.
     pub(super) fn confirmed_ms(&self) -> Option<u64> {
         self.missed_ms.get(self.majority - 1).copied()
     }
@@ -167,8 +167,8 @@ fn time_left_ms(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> R
     let absence = Absence::of(cluster, survey, node);
     let missed_ms = match absence.confirmed_ms() {
         Some(missed_ms) => missed_ms,
-        // The voters notice a failure at different times. So the lack of a majority isn't reported as an obstacle until
-        // some voter has been unable to reach the node for the whole of `replace_after`.
+        // The voters notice a failure at different times. So `NotConfirmed` isn't reported until some voter has been
+        // unable to reach the node for the whole of `replace_after`.
         None if absence.longest_ms() < after_ms => 0,
         None => {
             return Err(HealingBlocked::NotConfirmed {
@@ -177,14 +177,14 @@ fn time_left_ms(cluster: &Cluster, survey: &Survey, node: u64, now_ms: i64) -> R
             });
         }
     };
-    // Only the time under the current leader counts. So after an outage of the whole cluster, the last nodes get the
-    // full time to come back.
+    // Only the time since the meta group's current leader took over counts. So after an outage of the whole cluster,
+    // the nodes that start last get the full `replace_after` to come back.
     let leading_ms = survey.leading_ms().ok_or(HealingBlocked::NoLeader)?;
     Ok(after_ms.saturating_sub(missed_ms.min(leading_ms)))
 }
 
-/// Fails if too many nodes are down, or nodes in several zones, because rebuilding many nodes at once would overload
-/// the rest.
+/// Fails if more than a third of the nodes are down, or if nodes in several zones are down, because rebuilding many
+/// nodes at once would overload the rest.
 ///
 /// Nodes that an operator has drained don't count, and neither do nodes that are down but have no replica left to
 /// rebuild. Replicas of the meta group are ignored, because every node already has that group's data.

@@ -1,4 +1,4 @@
-//! Notices copies that make no progress. A copy may take any time, as long as it advances.
+//! Detects copies of replicas that make no progress. A copy may take any time, as long as it advances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -30,15 +30,16 @@ pub(super) fn is_given_up(stall: &Stall) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct Stalls {
     snapshots: BTreeMap<ReplicaId, Received>,
-    /// The moves that are copying or were given up recently, by move id.
+    /// The moves that are copying or were given up recently, keyed by their ids.
     moves: BTreeMap<u64, Watched>,
 }
 
 /// The progress of the snapshot transfers to one replica.
 #[derive(Debug, Default)]
 struct Received {
-    /// The highest byte count since the last restart that `restarts` counted. `record_bytes` is the highest byte count
-    /// of any attempt.
+    /// The byte count that a transfer must exceed to make progress. It is the highest count since the last restart,
+    /// where restarts beyond `MAX_RESTARTS` are ignored. In contrast, `record_bytes` is the highest count of any
+    /// attempt.
     max_bytes: u64,
     record_bytes: u64,
     /// The number of restarts since `record_bytes` last grew.
@@ -66,7 +67,7 @@ impl Received {
 struct Watched {
     stall: Stall,
     progressed: Instant,
-    /// The lowest lag of the slowest target, in entries, since a snapshot transfer last advanced.
+    /// The lowest lag that the slowest joining replica has had since a snapshot transfer last advanced, in entries.
     min_lag: u64,
 }
 

@@ -20,13 +20,13 @@ pub struct Status {
     pub moves: Vec<MoveStatus>,
     /// The moves that haven't begun, the most urgent first.
     pub planned: Vec<PlannedMove>,
-    /// The changes of preferred leaders. They are planned once no move is left.
+    /// The planned changes of preferred leaders. They are planned only when no move is left.
     pub leaders: Vec<LeaderChange>,
     /// The changes that are needed but can't be made.
     pub blocked: Vec<Blocked>,
     /// The moves that have begun and don't advance.
     pub delayed: Vec<DelayedMove>,
-    /// All members, by id.
+    /// All members, sorted by id.
     pub nodes: Vec<NodeStatus>,
     /// The groups in which a voter is down, or fewer voters are up than the replication factor asks for.
     pub under_replicated: Vec<GroupId>,
@@ -98,7 +98,7 @@ pub enum Delay {
          the group has begun to count that node's vote; then the group has no quorum until you start the node"
     )]
     VoterDown {
-        /// One of the new voters that are down.
+        /// A node that is down, and that holds one of the new set of voters.
         node: u64,
     },
 }
@@ -166,8 +166,8 @@ impl Status {
             blocked: plan.blocked.clone(),
             nodes: nodes(assessment),
             under_replicated: under_replicated(&cluster.groups, cluster.replication_factor, |info, voter| {
-                // A voter that is still being copied to doesn't count. The new voter of a node that lost its disk is
-                // empty at first.
+                // A voter that is still being copied to doesn't count as usable. For example, the new voter of a node
+                // that lost its disk is empty at first.
                 survey.is_up(voter.node) && !survey.is_copying(info, voter)
             }),
         }
@@ -189,7 +189,7 @@ impl Status {
     }
 }
 
-/// See [`Status::under_replicated`].
+/// Returns the groups that have too few voters for which `is_usable` holds. See [`Status::under_replicated`].
 pub(super) fn under_replicated(
     groups: &BTreeMap<GroupId, GroupInfo>,
     replication_factor: u32,

@@ -8,7 +8,7 @@ use quorate_proto::internal::{ReplicaUsage, Stall, UsageResponse};
 /// The maximum number of entries by which a replica may lag behind the voters and still count as caught up.
 const MAX_LAG_ENTRIES: u64 = 5_000;
 
-/// The reports of the nodes that responded, by node.
+/// The reports of the nodes that responded, keyed by node id.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Survey(pub BTreeMap<u64, UsageResponse>);
 
@@ -28,8 +28,8 @@ impl Survey {
         usage.copied().unwrap_or_default()
     }
 
-    /// Returns the highest `figure` among the voters of a group. All voters are considered because one of them may be
-    /// behind or down.
+    /// Returns the highest value of `figure` among the voters of a group. All voters are considered because one of them
+    /// may be behind or down.
     pub(super) fn highest(&self, group: &GroupInfo, figure: impl Fn(ReplicaUsage) -> u64) -> u64 {
         let voters = group.replicas.iter().chain(group.leaving());
         voters.map(|&voter| figure(self.usage(voter))).max().unwrap_or(0)

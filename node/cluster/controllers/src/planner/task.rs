@@ -30,7 +30,7 @@ use super::survey::Survey;
 const TICK: Duration = Duration::from_secs(1);
 /// The time between two plans while a node is down or a change is blocked.
 const WATCHFUL_PAUSE: Duration = Duration::from_secs(3);
-/// The time between two plans while only changes of sizes and loads can lead to a different plan.
+/// The time between two plans while the plan can change only because the sizes or loads of replicas change.
 const QUIET_PAUSE: Duration = Duration::from_secs(60);
 /// The time between two plans in a cluster that isn't rebalanced. In such a cluster, the plan can change only if the
 /// placement changes or a node goes down.
@@ -42,7 +42,7 @@ const SURVEY_LIFETIME: Duration = Duration::from_secs(1);
 
 /// The dependencies of a [`Planner`].
 pub struct PlannerContext {
-    /// The placement.
+    /// The cluster's current state, including the placement.
     pub view: Arc<CurrentView>,
     /// The other nodes.
     pub peers: Arc<Peers>,
@@ -214,7 +214,7 @@ impl Planner {
         ]
     }
 
-    /// Notes which peers are missing, and plans while this node leads the meta group. It never returns.
+    /// Records which peers are unreachable, and plans while this node leads the meta group. It never returns.
     pub async fn run(self: Arc<Self>) {
         // The loops are separate, so that peers' responses are still observed during a slow proposal.
         tokio::join!(self.keep_observing(), self.keep_planning());
@@ -264,7 +264,8 @@ impl Planner {
     /// changes.
     async fn plan(&self, view: &View) -> Duration {
         let mut survey = self.survey(view).await;
-        // Read the meta state itself, because the view may still lack the moves of the last tick.
+        // Read the meta state itself, because the view, which is derived from it, may still lack the moves of the last
+        // plan.
         let Some(cluster) = self.context.meta.machine.state().cluster else {
             return Duration::ZERO;
         };
@@ -311,7 +312,7 @@ impl Planner {
         }
     }
 
-    /// Keeps `status` for the gauges, and logs the obstacles that are new.
+    /// Keeps `status` for the gauges, and logs each new reason why a node's replicas can't be rebuilt.
     fn publish(&self, status: Status) {
         let mut led = self.led.lock();
         let known = led.as_ref().map(blocked_healing).unwrap_or_default();
@@ -367,7 +368,7 @@ fn changed(mut state: MetaState, commands: &[MemberCommand]) -> Result<Cluster, 
 }
 
 /// Returns the nodes whose replicas should be rebuilt but can't be. It leaves out nodes whose healing an operator has
-/// blocked on purpose. It also leaves out `NoLeader`, because a leader sees that reason only in the first tick of its
+/// blocked on purpose. It also leaves out `NoLeader`, because a leader sees that reason only in the first `TICK` of its
 /// term.
 fn blocked_healing(status: &Status) -> BTreeMap<u64, HealingBlocked> {
     let blocked = status.nodes.iter().filter_map(|node| match node.healing? {

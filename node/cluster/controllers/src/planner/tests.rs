@@ -1,4 +1,4 @@
-//! The planner's decisions, applied to a real meta state.
+//! Tests of the planner's decisions, which are applied to a real meta state.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -146,7 +146,7 @@ impl Bed {
         self.status().nodes[node - 1].healing
     }
 
-    /// Applies the commands of one tick, and returns them.
+    /// Plans once, applies the resulting commands, and returns them.
     fn tick(&mut self) -> Vec<Command> {
         let (_, commands) = self.decide(&self.survey(), NOW_MS);
         commands.iter().for_each(|command| self.apply(command.clone()));
@@ -456,7 +456,8 @@ impl Copying {
         Some(self.bed.cluster().groups[&6].joining().first()?.node)
     }
 
-    /// Plans a minute later. The voters have applied `newest` entries, and the target reports `usage`.
+    /// Advances the clock by a minute, and plans. The voters have applied `newest` entries, and the target of the copy
+    /// reports `usage`.
     fn minute(&mut self, newest: u64, usage: ReplicaUsage) -> Status {
         self.now += Duration::from_millis(MINUTE);
         let mut survey = self.bed.survey();

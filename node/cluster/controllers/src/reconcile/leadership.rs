@@ -17,7 +17,8 @@ pub(super) struct Handovers {
     view: Arc<CurrentView>,
     peers: Arc<Peers>,
     replicas: Arc<Replicas>,
-    /// One choice for each distinct set of voters among the groups that have a replica on this node.
+    /// The ratings of possible leaders, with one `LeaderChoice` for each distinct set of voters among the groups that
+    /// have a replica on this node.
     choices: Mutex<BTreeMap<Voters, LeaderChoice>>,
 }
 
@@ -57,8 +58,8 @@ impl Handovers {
             .unwrap_or(&LeaderChoice::default()))
     }
 
-    /// Hands over all groups for which this node is a bad leader. If there are no such groups, it hands over one group
-    /// for which another node would be a better leader.
+    /// Hands over all groups for which this node is a bad leader. If there are no such groups, it hands over at most
+    /// one group: either to its preferred leader, or away from this node's damaged replica.
     pub(super) async fn improve(&self, view: &View) {
         let mut urgent = Vec::new();
         let mut others = Vec::new();
@@ -126,9 +127,9 @@ impl Handovers {
         self.ask(replica, info, |choice| choice.choose(&candidates))
     }
 
-    /// Transfers the leadership to `to`. If that fails because `to` lags, and the drawback concerns links, this leader
-    /// steps down without waiting. A leader behind a narrow link may accept entries faster than it can send them, so no
-    /// follower would ever catch up.
+    /// Transfers the leadership to `to`. `drawback` is the reason why this node is a bad leader. If the transfer fails
+    /// because `to` lags, and the drawback concerns links, this leader steps down without waiting. A leader behind a
+    /// link with low bandwidth may accept entries faster than it can send them, so no follower would ever catch up.
     async fn give_way(&self, replica: &Replica, to: ReplicaId, drawback: Drawback) {
         let is_lagging = matches!(transfer(replica, to).await, Err(TransferError::Lagging { .. }));
         if is_lagging
@@ -141,7 +142,8 @@ impl Handovers {
     }
 
     /// Returns the best of the other voters whose nodes can lead and pass `is_allowed`. The criteria, in order, are
-    /// that the voter is intact, isn't leaving, has the best links, and has the longest log.
+    /// that the voter is intact, isn't leaving, has the best links, and has the longest log. Returns `None` if there is
+    /// no such voter, or if `led` isn't the leader.
     fn best_among(&self, led: &Replica, is_allowed: fn(&LeaderChoice, u64) -> bool) -> Option<ReplicaId> {
         let status = led.group().status();
         let view = self.view.get().filter(|_| status.role == Role::Leader)?;

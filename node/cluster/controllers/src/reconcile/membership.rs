@@ -93,14 +93,15 @@ pub trait StepContext: Send + Sync {
 /// Changes the membership of one group while its replica on this node leads.
 pub struct MembershipReconciler<C> {
     context: C,
-    /// The term in which the times below were taken.
+    /// The term in which `behind_since` and `switched` were recorded.
     term: u64,
-    /// The move during which `behind_since` was recorded. Times from before that move are meaningless, because a group
-    /// without a move isn't probed.
+    /// The move during which `behind_since` was recorded. Times from before that move are meaningless, because the
+    /// replicas' progress isn't probed while a group has no move.
     probed_move: Option<u64>,
     /// For each lagging replica, the time since which no probe has found it caught up.
     behind_since: BTreeMap<ReplicaId, Duration>,
-    /// The id of the move that only needs its `Finish` command, and the time when it reached that state.
+    /// The id of the move whose voters have been switched, so that it only needs its `Finish` command, and the time
+    /// when it reached that state.
     switched: Option<(u64, Duration)>,
 }
 
@@ -230,7 +231,7 @@ impl<C: StepContext> MembershipReconciler<C> {
         self.propose(MoveCommand::Finish { id }).await
     }
 
-    /// Reverts the move to the voters of `noted`.
+    /// Reverts the move to the voters of `noted`, but only after `noted` is confirmed to be the newest membership.
     async fn revert(&self, noted: &GroupMembership, command: MoveCommand) -> Result<StepOutcome, StepError> {
         if !self.is_newest(noted).await? {
             return Ok(StepOutcome::Waiting);

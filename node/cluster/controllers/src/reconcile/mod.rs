@@ -25,7 +25,7 @@ pub use self::step::{Step, is_as_wanted};
 use self::trigger::ReconcileTrigger;
 
 const TICK: Duration = Duration::from_secs(1);
-/// The shorter tick that is used while a new group waits to be initialized.
+/// The shorter interval that replaces `TICK` while a new group waits to be initialized.
 const FIRST_TICK: Duration = Duration::from_millis(50);
 /// A warning is logged whenever steps have kept failing for this long. A single failure causes no warning, because
 /// steps fail in every election.
@@ -60,7 +60,7 @@ impl Reconciler {
         }
     }
 
-    /// Runs until cancelled. All work is repeatable, so whatever fails is retried in the next tick.
+    /// Runs until cancelled. All work is idempotent, so whatever fails is retried in the next tick.
     pub async fn run(self: Arc<Self>, stop: CancellationToken) {
         tokio::select! {
             () = stop.cancelled() => {}
@@ -86,7 +86,7 @@ impl Reconciler {
             }
             kept = open;
             while tasks.try_join_next().is_some() {}
-            // This can't fail, because the sender lives as long as `self`.
+            // The result is ignored. `changed` can't fail, because the sender lives as long as `self`.
             let _ = changes.changed().await;
         }
     }
@@ -133,7 +133,7 @@ impl Reconciler {
         }
     }
 
-    /// Whether the view suggests that a step is needed. This check saves the linearizable read that each step costs.
+    /// Whether the view suggests that a step is needed. This check avoids the linearizable read that each step costs.
     /// The view may be stale, so it is used for no other decision.
     fn has_work(&self, replica: &Replica) -> bool {
         let Some(view) = self.view.get().filter(|_| replica.leads()) else {
@@ -158,8 +158,8 @@ impl Reconciler {
         }
     }
 
-    /// Hands every group that this node leads to another voter, because the node is stopping or may not accept writes.
-    /// The groups are handed over in parallel, and the caller must bound the time.
+    /// Hands every group that this node leads to another voter, because the node is stopping or isn't fit to accept
+    /// writes. The groups are handed over in parallel, and the caller must apply a timeout.
     pub async fn hand_over(&self) {
         self.handovers.hand_over().await;
     }

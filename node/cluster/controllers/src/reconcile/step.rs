@@ -24,7 +24,7 @@ pub enum Step {
 #[derive(Debug, Default)]
 pub(super) struct Followers {
     pub(super) progress: BTreeMap<ReplicaId, MemberProgress>,
-    /// The replicas that aren't expected to catch up any more.
+    /// The *lost* replicas, which aren't expected to catch up any more.
     pub(super) lost: BTreeSet<ReplicaId>,
 }
 
@@ -33,9 +33,9 @@ impl Followers {
         self.progress.get(&replica) == Some(&MemberProgress::CaughtUp)
     }
 
-    /// Returns a step that waits for lagging replicas, or `None` if `voters` can become the group's voters now. All of
-    /// `required` and a majority of `voters` must have caught up. A joint configuration without a majority of the new
-    /// voters would stop the group, and can't be undone.
+    /// Returns a step that waits for lagging replicas, or `None` if `voters` can become the group's voters now. For
+    /// that, all of `required` and a majority of `voters` must have caught up. If Raft entered a joint configuration
+    /// while a majority of the new voters is behind, the group would stop, and that can't be undone.
     fn missing(&self, voters: &BTreeSet<ReplicaId>, required: &BTreeSet<ReplicaId>) -> Option<Step> {
         let mut behind: Vec<ReplicaId> = voters.iter().copied().collect();
         behind.retain(|voter| !self.is_caught_up(*voter));
@@ -59,7 +59,7 @@ pub fn is_as_wanted(membership: &GroupMembership, wanted: &GroupInfo) -> bool {
 }
 
 /// Returns the change of learners that makes Raft's members match the placement, if they differ. A former voter stays a
-/// learner until its move is finished. The placement sends requests to it until then, so it has to know the leader.
+/// learner until its move is finished. Requests are routed to it until then, so it has to know the leader.
 pub(super) fn change_of_learners(
     own: ReplicaId,
     membership: &GroupMembership,
@@ -137,7 +137,8 @@ fn must_revert(
     };
     *present != new
         && new.intersection(&followers.lost).any(is_needed)
-        // All current voters must still be in the placement, which isn't true of a voter whose node was wiped.
+        // A revert needs all current voters to be in the placement still. A voter whose node was wiped is no longer in
+        // it.
         && present.is_subset(&ids(wanted.serving()))
         && followers.missing(present, &BTreeSet::new()).is_none()
 }

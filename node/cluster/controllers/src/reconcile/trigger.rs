@@ -7,8 +7,8 @@ use quorate_runtime::next_tick;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// After a change, a leader reconciles in every tick for this long, because a new leader may still be applying its
-/// predecessor's entries.
+/// After a change of the leadership or the view, a leader reconciles in every tick for this long, because a new leader
+/// may still be applying its predecessor's entries.
 const ACTIVE_FOR: Duration = Duration::from_secs(10);
 /// How often a leader reconciles when it hasn't been notified of any change.
 const QUIET_TICK: Duration = Duration::from_secs(10);
@@ -21,7 +21,8 @@ pub(super) struct ReconcileTrigger {
 }
 
 impl ReconcileTrigger {
-    /// Creates a trigger that starts out active. `view` signals each new view.
+    /// Creates a trigger that lets a leader reconcile in every tick for the first `ACTIVE_FOR`. `view` signals each new
+    /// view.
     pub(super) fn new(
         leadership: watch::Receiver<Leadership>,
         view: watch::Receiver<()>,
@@ -33,7 +34,7 @@ impl ReconcileTrigger {
         }
     }
 
-    /// Notes that there is work, or may be soon.
+    /// Records that there is work, or may be soon, so that a leader reconciles in every tick for the next `ACTIVE_FOR`.
     pub(super) fn renew(&mut self) {
         self.until = Instant::now() + ACTIVE_FOR;
     }

@@ -12,7 +12,7 @@ pub use scrubber::{Scrubber, ScrubberContext};
 
 /// Scrubs this node's replicas, reports their damage, and begins the repairs of the groups that it leads. It never returns.
 pub async fn run(scrubber: std::sync::Arc<Scrubber>) {
-    // The loops are separate, so that no repair waits for the disk or for the token bucket.
+    // The loops are separate, so that no repair waits for a scrub's disk reads or for its rate limit.
     tokio::join!(
         passes::keep_scrubbing(&scrubber),
         repairs::keep_repairing(&scrubber)

@@ -1,4 +1,5 @@
-//! Scrubs the replicas of this node, one at a time, and reports the results to the meta group.
+//! Scrubs the replicas of this node, one at a time, and reports the results to the meta group. A *pass* is one scrub of
+//! one replica, which reads all its data to find damage.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,14 +18,14 @@ use super::schedule::{Now, due};
 use super::scrubber::{Own, Scrubber};
 
 const TICK: Duration = Duration::from_secs(1);
-/// How often the schedule is checked while nothing is due, unless scrubs are frequent. The check only has to notice
-/// that a scrub has become due with time, because every other reason for a scrub triggers a notification.
+/// How often the schedule is checked while nothing is due, unless scrubs are frequent. This check only has to notice
+/// that a scrub's scheduled time has come, because every other reason for a scrub wakes the task up.
 const QUIET_TICK: Duration = Duration::from_secs(10);
 /// Scrubs are frequent if their interval is shorter than this.
 const FREQUENT_MS: u64 = 10 * 60_000;
 /// How long a pass reads before a more urgent pass can take over.
 const TURN: Duration = Duration::from_secs(1);
-/// The pause after a failure that isn't damage.
+/// The pause before a replica is scrubbed again, after its scrub has failed for a reason other than damage.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// The timeout for a report to appear in this node's view. Until it appears, the scrubbed replica still looks due.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -113,7 +114,8 @@ impl Passes<'_> {
         all.into_iter().min_by_key(|(_, rank)| *rank).map(|(key, _)| key)
     }
 
-    /// Continues the pass of a replica, or begins one in `epoch`.
+    /// Continues the pass of a replica for one `TURN`. If the replica has no pass in progress, begins one in the scrub
+    /// epoch `epoch`.
     async fn take_turn(&mut self, key: Key, epoch: u64) {
         let (group, replica) = key;
         let replicas = &self.scrubber.context.replicas;

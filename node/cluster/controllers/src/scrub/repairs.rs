@@ -12,7 +12,7 @@ use quorate_runtime::next_tick;
 use super::scrubber::{Own, Scrubber};
 
 const TICK: Duration = Duration::from_secs(1);
-/// The pause after a cancelled repair, in which the planner can begin another move of the group.
+/// The pause after a cancelled repair. It gives the planner time to begin another move of the group.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
 /// The repair state that was last logged for each damaged replica.
@@ -21,7 +21,7 @@ type Logged = BTreeMap<(GroupId, ReplicaId), RepairState>;
 /// Checks this node's replicas for damage in each tick. Whatever fails is retried in the next tick. Never returns.
 pub(super) async fn keep_repairing(scrubber: &Scrubber) {
     let mut logged = Logged::new();
-    // When each damaged replica was last seen being replaced.
+    // For each damaged replica, the last time at which a move to replace it was seen in progress.
     let mut attempts: BTreeMap<ReplicaId, Instant> = BTreeMap::new();
     loop {
         next_tick(TICK).await;
@@ -106,8 +106,8 @@ fn repair(
 ) -> Option<ScrubCommand> {
     let context = &scrubber.context;
     let scrubs = &view.members.scrubs;
-    // The repair copies to the node of the damaged replica. That node must be active and fit, or the planner would
-    // cancel the move.
+    // The repair copies to the node of the damaged replica. That node must be active and able to lead, or the planner
+    // would cancel the move.
     let can_receive = |damaged: &ReplicaInfo| {
         context.peers.may_lead(damaged.node) && view.members.state(damaged.node) == NodeState::Active
     };

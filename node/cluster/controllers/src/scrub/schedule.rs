@@ -8,12 +8,12 @@ use quorate_raft_log::GroupId;
 /// startup.
 const FIRST_SCRUB_AFTER_MS: u64 = 60 * 60_000;
 
-/// Why a replica is scrubbed, the most urgent first.
+/// The reasons to scrub a replica, the most urgent first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Due {
     /// The repair of another replica needs an intact source.
     ForRepair,
-    /// An operator has asked.
+    /// An operator has requested a scrub.
     Requested,
     /// The replica's turn in the scrub interval has come.
     Scheduled,
@@ -46,15 +46,16 @@ pub(super) fn due(
     let period = |ms| period(group, held.node, interval_ms, ms);
     let is_due = interval_ms > 0
         && match scrubs.pass(group, held.replica) {
-            // Any other period makes the replica due, even one that is earlier than the period of its last scrub.
-            // Otherwise a clock that was ahead in the past would stop all scrubs.
+            // The replica is due whenever the current period differs from the period of its last scrub, even if the
+            // current one is earlier. Otherwise a clock that was once ahead would stop all scrubs.
             Some(last) => period(last.finished_ms) != period(now.wall_ms),
             None => now.uptime_ms >= interval_ms.min(FIRST_SCRUB_AFTER_MS),
         };
     is_due.then_some(Due::Scheduled)
 }
 
-/// Returns the number of the scrub interval that contains `ms`. Each replica's intervals begin at a different offset.
+/// Returns the number of the *period* that contains the time `ms`. Periods are `interval_ms` long, and each replica's
+/// periods begin at a different offset.
 fn period(group: GroupId, node: u64, interval_ms: u64, ms: i64) -> i128 {
     // The constants are irrational fractions of 2^64. Their multiples spread the offsets evenly, however many shards
     // and nodes there are.

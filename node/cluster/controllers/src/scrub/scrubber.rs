@@ -92,7 +92,7 @@ impl Scrubber {
         self.context.meta.command(&self.context.peers, &command).await
     }
 
-    /// Name, help and value of each gauge.
+    /// Returns the name, help text and value of each gauge.
     pub fn gauges(&self) -> [(&'static str, &'static str, f64); 3] {
         let mut damaged = 0_u32;
         let mut blocked = 0_u32;
@@ -127,7 +127,7 @@ impl Scrubber {
         ]
     }
 
-    /// Name, help and value of each counter.
+    /// Returns the name, help text and value of each counter.
     pub fn counters(&self) -> [(&'static str, &'static str, u64); 4] {
         let counts = &self.counts;
         let of = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
