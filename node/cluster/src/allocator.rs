@@ -11,8 +11,8 @@ enum Parameter {
     MmapThreshold,
 }
 
-/// Limits the number of heaps, unless `MALLOC_ARENA_MAX` is set. Call this early, because glibc fixes the number once a
-/// few threads have allocated.
+/// Limits the number of heaps, unless `MALLOC_ARENA_MAX` is set. Call this early, because the number can't be changed
+/// once a few threads have allocated memory.
 pub fn limit_heaps() {
     if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -24,8 +24,8 @@ pub fn limit_heaps() {
 /// glibc raises the limit whenever a large buffer is freed, up to 64 MiB.
 pub(crate) fn limit_kept_memory(bytes: u64) {
     set(Parameter::TrimThreshold, bytes);
-    // Set the mmap threshold too. Setting the trim threshold stops glibc from adjusting it, so it would stay at its
-    // initial 128 KiB.
+    // Set the mmap threshold too. Setting the trim threshold stops glibc from adjusting the mmap threshold, which would
+    // then stay at its initial 128 KiB.
     set(Parameter::MmapThreshold, bytes);
 }
 

@@ -1,8 +1,8 @@
-//! Carries the append streams of many groups to a peer over one gRPC stream. The groups on one gRPC stream are those of
-//! one lane.
+//! Multiplexes the Raft append streams of many groups to a peer over one gRPC stream, which is called a link here. All
+//! groups on one link belong to the same lane.
 //!
-//! Each append stream has a window that limits its pending bytes, because the receiving node queues messages without a
-//! limit. So a group with a slow replica doesn't hold up the other groups.
+//! Each append stream has a flow-control window that limits its pending bytes, because the receiving node queues
+//! messages without a limit. So a group with a slow replica doesn't hold up the other groups.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -112,7 +112,7 @@ fn link(peers: Arc<Peers>, node: u64, channel: Channel) -> Arc<AppendLink> {
         };
         let (open, broken) = running.run(&peers, node, opening, each).await;
         for stream in open.into_values() {
-            // The receiver may be gone; that is fine.
+            // A failed send is ignored. It only means that nobody waits for the stream's responses any more.
             let _ = stream.responses.send(Err(broken.clone()));
         }
     });
@@ -145,7 +145,7 @@ impl Requests {
     }
 }
 
-/// The requests of a stream as frames, and a last frame that ends it.
+/// A stream of frames: one for each request of an append stream, and a last frame that ends the append stream.
 struct RequestFrames {
     requests: Arc<Requests>,
     id: u64,

@@ -36,17 +36,18 @@ pub struct Binding {
     identity: Mutex<Option<Identity>>,
     incarnations: Arc<Incarnations>,
     own: u64,
-    /// The identity stored in this directory. It is set only if the node has run with another data directory since it
-    /// last used this one. The node then counts as empty until it has rejoined.
+    /// The identity stored in this directory, if the directory is outdated because the node has run with another data
+    /// directory since it last used this one. The node then counts as empty until it has rejoined. `None` for any other
+    /// directory.
     former: Option<Identity>,
     bootstrap: Mutex<Bootstrap>,
-    /// Whether this process has begun to rejoin a cluster. It must not bootstrap then, because it would carry that
-    /// cluster's members into the new one.
+    /// Whether this process has begun to rejoin a cluster. If so, it must not bootstrap, because it would carry that
+    /// cluster's members into the new cluster.
     is_rejoining: AtomicBool,
 }
 
 impl Binding {
-    /// Reads the identity and the recorded starts from a locked data directory.
+    /// Reads the identity and the recorded incarnations (starts of nodes) from a locked data directory.
     pub fn open(dir: DataDir, own: u64) -> Result<Arc<Binding>, StartError> {
         let dir = Arc::new(dir);
         let mut identity = dir.identity(own)?;
@@ -98,7 +99,8 @@ impl Binding {
         }
     }
 
-    /// Returns the identity that the directory had at the start, if the node has run with another directory in between.
+    /// Returns the identity that the directory had at startup, if the node has run with another directory since it last
+    /// used this one.
     pub fn former(&self) -> Option<&Identity> {
         self.former.as_ref()
     }
@@ -153,8 +155,8 @@ impl Binding {
             ));
         }
         self.dir.check_empty().map_err(|e| e.to_string())?;
-        // This is checked again here, because a bootstrapping node of an older release doesn't look at
-        // `bootstrap_terms`.
+        // `Forbidden` is checked here as well as in `bootstrap_terms`, because a bootstrapping node of an older release
+        // ignores those terms.
         if *self.bootstrap.lock() == Bootstrap::Forbidden {
             return Err(format!("allow_bootstrap is false on node {}", self.own));
         }
@@ -208,9 +210,9 @@ impl Binding {
     /// Records in the identity that the database exists. Must be called before anything in the database is relied on.
     /// `stored` are the replicas for which the database has logs.
     pub fn database_created(&self, stored: &[LogKey]) -> Result<(), IdentityError> {
-        // A node that has just joined only gets replica ids at or above the id of its meta replica, and any ids that
-        // this cluster gave it earlier were lower. So if a log with an id in that range exists already, it must come
-        // from another database.
+        // A node that has just joined gets only replica ids at or above the id of its new meta replica. Any ids that
+        // this cluster gave the node earlier were lower. So if the database already has a log with such a high id, it
+        // must be a different database than this cluster's.
         let joined = self
             .identity()
             .filter(|i| !i.database)
@@ -235,8 +237,8 @@ impl Binding {
         Ok(())
     }
 
-    /// Fails if the directory has data and is still not bound. It checks the binding again, because the bootstrapping
-    /// node may have bound the directory in the meantime.
+    /// Fails if the directory has data and is still not bound. The binding is checked too, because the bootstrapping
+    /// node may have bound the directory since the caller last looked.
     pub(crate) fn check_empty(&self) -> Result<(), IdentityError> {
         match *self.identity.lock() {
             Some(_) => Ok(()),

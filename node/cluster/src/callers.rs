@@ -2,8 +2,7 @@
 //!
 //! Only nodes may use the internal services, above all the Raft log. With certificates, the connection identifies the
 //! caller. Without certificates, each process has a *pass*: a random number that it shows only to its peers. To verify
-//! an unknown pass, this node calls the claimed node at the address that it has for that node, and asks whether the
-//! pass is its own.
+//! an unknown pass, this node calls the claimed node at its known address, and asks whether the pass belongs to it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,9 +17,10 @@ use tonic::{Code, Status};
 
 use super::{Peers, Purpose};
 
-/// How long a node may take to say whether a pass is its own.
+/// The timeout for a node to confirm that a pass belongs to it.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How many times a node is asked, because the first connection may still lead to its previous process.
+/// The maximum number of attempts to ask a node. One isn't enough, because the first connection may still lead to the
+/// node's previous process.
 const ATTEMPTS: u32 = 2;
 /// How long a caller stays accepted as a node of the first release, which has no pass, before it is checked again.
 const FIRST_RELEASE_FOR: Duration = Duration::from_secs(10);
@@ -55,7 +55,7 @@ impl Callers {
         }
     }
 
-    /// Refuses a call that claims to come from `node` and doesn't.
+    /// Refuses a call unless `pass` proves that it comes from `node`, which must be a known node.
     pub async fn check(&self, node: Option<u64>, pass: Option<u128>) -> Result<(), Status> {
         if mutant!("any_caller") {
             return Ok(());

@@ -19,7 +19,8 @@ const SUBJECT: &str = "replicas";
 const POLL: Duration = Duration::from_millis(50);
 /// A replica counts as caught up if it needs at most this time to apply everything that its leader has committed.
 const MAX_LAG: Duration = Duration::from_secs(5);
-/// The time that leaders need to compare their clocks, and to set back the time in their logs if that time is ahead.
+/// The time that leaders need to compare their clocks, and to set back the time recorded in their Raft logs if that
+/// time is ahead of the clocks.
 const SET_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of groups that are named in a reason for being unready.
 const NAMED_GROUPS: usize = 8;
@@ -38,8 +39,8 @@ enum Lack {
 /// Makes the node unready at once, and returns a future that makes it ready again.
 ///
 /// The future waits until each voter on this node can vote and has received the leader's entries. The meta replica must
-/// receive the entries even if it isn't a voter. The future also waits for shards whose time is ahead of the clock.
-/// After that, readiness is up to [`Availability`](crate::groups::Availability).
+/// receive the entries even if it isn't a voter. If a shard's recorded time is ahead of the clock, the future also
+/// waits for that time to be corrected. After that, readiness is up to [`Availability`](crate::groups::Availability).
 pub fn await_replicas(
     host: GroupHost,
     meta: MetaReplica,
@@ -74,7 +75,7 @@ async fn replicas_of(meta: &MetaReplica, own: u64) -> Vec<LogKey> {
 
 async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey>, readiness: &Readiness) {
     loop {
-        // A replica may be moved away or demoted while the node waits for it.
+        // Stop waiting for replicas that have been moved away or demoted in the meantime.
         let needs_vote = |key: &LogKey| meta.machine.is(|state| needs_vote(state, *key));
         replicas.retain(|key| key.group == META_GROUP || needs_vote(key));
         replicas.retain(|key| !is_given_up(host, *key));
@@ -101,8 +102,9 @@ async fn catch_up(host: &GroupHost, meta: &MetaReplica, mut replicas: Vec<LogKey
     }
 }
 
-/// Waits until no replica hides data because the clocks were ahead (CLK-3). If a log is still ahead after the timeout,
-/// then this node's clock is wrong and not the log, so the node becomes ready anyway.
+/// Waits until no replica hides data because the clocks were ahead (CLK-3). If the time in a Raft log is still ahead
+/// after `SET_BACK_TIMEOUT`, this node's clock is taken to be wrong rather than the log, and the node becomes ready
+/// anyway.
 async fn await_corrected_time(replicas: &Replicas, readiness: &Readiness) {
     let deadline = Instant::now() + SET_BACK_TIMEOUT;
     let is_ahead = || replicas.all().iter().any(|replica| replica.is_ahead_of_clock());
@@ -118,8 +120,8 @@ async fn await_corrected_time(replicas: &Replicas, readiness: &Readiness) {
     }
 }
 
-/// Whether the node may become ready without this replica. That is the case if damage keeps the replica from being
-/// opened, or has left its group without a quorum.
+/// Whether the node may become ready without this replica. That is the case if the node can do without the replica's
+/// group, and damage either keeps the replica from being opened or has left the group without a quorum.
 fn is_given_up(host: &GroupHost, key @ LogKey { group, replica }: LogKey) -> bool {
     let lacks_quorum = || {
         let view = host.view.get()?;
@@ -132,7 +134,7 @@ fn is_given_up(host: &GroupHost, key @ LogKey { group, replica }: LogKey) -> boo
         || host.replicas.is_dispensable(group) && lacks_quorum() == Some(true)
 }
 
-/// Whether a replica should be a voter. A meta replica that its own state doesn't name yet is assumed to be one.
+/// Whether a replica should be a voter. A meta replica that `state` doesn't list yet is assumed to be a voter.
 fn needs_vote(state: &MetaState, LogKey { group, replica }: LogKey) -> bool {
     let info = state.cluster.as_ref().and_then(|c| c.groups.get(&group));
     match info.and_then(|info| info.members().find(|(held, _)| held.replica == replica)) {
@@ -157,7 +159,7 @@ fn reason(lack: Lack, groups: &[GroupId], replicas: &Replicas) -> String {
     }
 }
 
-/// Formats the ids of the first groups, followed by how many more there are.
+/// Formats the ids of the first `NAMED_GROUPS` groups, followed by how many more there are.
 pub fn list_groups(groups: &[GroupId]) -> String {
     let named: Vec<String> = groups.iter().take(NAMED_GROUPS).map(u32::to_string).collect();
     match groups.len() - named.len() {

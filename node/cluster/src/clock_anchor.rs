@@ -1,9 +1,9 @@
-//! Decides whether this node's wall clock may stamp entries (CLK-1).
+//! Decides whether this node's wall clock may be used for the timestamps of Raft entries (CLK-1).
 //!
 //! On every replica, the time of a Raft entry moves the shard's retention watermark, and the bounds beyond which
 //! samples are too old or too new (STO-6). A single entry from a clock that jumped a year ahead would hide all of the
-//! shard's data until the next entry. Clocks are compared with the other nodes only every second or two, which finds a
-//! wrong clock too late. So between comparisons, the wall clock is checked against the monotonic one.
+//! shard's data until the next entry. Clocks are compared with the other nodes only every second or two, which would
+//! detect a wrong clock too late. So between comparisons, the wall clock is checked against the monotonic clock.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,8 @@ use parking_lot::Mutex;
 
 /// The maximum difference between a leader's clock and the clocks of its peers.
 pub(super) const MAX_CLOCK_SKEW_MS: i64 = 60_000;
-/// The longest time between two comparisons. After a longer gap, the monotonic clock may have jumped too.
+/// The maximum time between two comparisons. After a longer gap, the wall clock is distrusted, because the monotonic
+/// clock may have jumped too.
 const MAX_GAP: Duration = Duration::from_secs(10);
 
 /// A reading of both clocks.
@@ -23,14 +24,14 @@ pub(super) struct Reading {
     pub(super) at: Instant,
 }
 
-/// The result of one comparison of clocks. The counts include this node if it is a voter.
+/// The result of one comparison of clocks. The counts include this node if it is a voter of the meta group.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Comparison {
-    /// The voters of the meta group.
+    /// The number of voters of the meta group.
     pub(super) nodes: usize,
-    /// The nodes that reported their time.
+    /// The number of nodes that reported their time.
     pub(super) answered: usize,
-    /// The nodes whose time is close enough to this node's clock.
+    /// The number of nodes whose time is close enough to this node's clock.
     pub(super) agreeing: usize,
 }
 
@@ -38,7 +39,7 @@ pub(super) struct Comparison {
 struct Anchor {
     /// A reading that a majority agreed with.
     agreed: Reading,
-    /// When clocks were last compared without a reason to distrust this one.
+    /// When clocks were last compared without finding a reason to distrust this node's clock.
     compared: Instant,
 }
 
@@ -120,7 +121,8 @@ mod tests {
         for ahead_ms in [MAX_CLOCK_SKEW_MS + 1, YEAR_MS, -YEAR_MS, i64::MAX / 2] {
             assert!(anchor.distrusts(at(start, 500, ahead_ms)).is_some(), "{ahead_ms}");
         }
-        // The other nodes disagree with the clock too, and then it jumps back.
+        // The next comparison shows that the other nodes disagree with the clock. It then stays distrusted even after
+        // it jumps back, until a majority agrees with it.
         anchor.compared(at(start, 1_000, YEAR_MS), of_three(3, 1));
         assert!(anchor.distrusts(at(start, 1_000, 0)).is_some());
         anchor.compared(at(start, 2_000, 0), of_three(3, 3));
@@ -138,7 +140,8 @@ mod tests {
             anchor.compared(at(start, 1_000 * second, YEAR_MS), of_three(2, 1));
             assert!(anchor.distrusts(at(start, 1_000 * second, YEAR_MS)).is_some());
         }
-        // The other node sees the same disagreement. Its clock did not jump, so that clock stays trusted.
+        // Now take the view of the other node, which sees the same disagreement. Its clock did not jump, so that clock
+        // stays trusted.
         let anchor = ClockAnchor::default();
         anchor.compared(at(start, 0, 0), of_three(3, 3));
         for second in 1..=20 {
@@ -157,7 +160,7 @@ mod tests {
         assert!(anchor.distrusts(at(start, 1_000, 0)).is_some());
         anchor.compared(at(start, 2_000, 0), of_three(2, 2));
         assert_eq!(anchor.distrusts(at(start, 2_000, 0)), None);
-        // A cluster of one has nobody to ask.
+        // A cluster of one node has no peer to compare with, so the node's own clock is the majority.
         let alone = Comparison {
             nodes: 1,
             answered: 1,

@@ -17,7 +17,7 @@ use super::exchange::Exchanges;
 use super::links::{failed, opened_soon};
 use super::peers::{Peers, Purpose};
 
-/// The maximum number of messages that wait for a peer's connection. Further ones fail as unreachable.
+/// The maximum number of messages that may wait for a peer's connection. Further messages fail with `Unreachable`.
 const QUEUE: usize = 1_024;
 /// The maximum number of control messages in one gRPC message.
 const MAX_BUNDLED_MESSAGES: usize = 256;

@@ -45,7 +45,8 @@ pub(crate) fn meta_family(db: &Db) -> io::Result<Arc<BoundColumnFamily<'_>>> {
         .ok_or_else(|| io::Error::other(format!("column family {META_CF} is missing")))
 }
 
-/// The replicas that have keys of the form `prefix replica[8 BE] …` in [`META_CF`].
+/// Returns the ids of the replicas that have keys in [`META_CF`] that begin with `prefix`, followed by the replica's id
+/// as 8 big-endian bytes.
 pub(crate) fn replicas_under(db: &Db, prefix: &[u8]) -> io::Result<Vec<ReplicaId>> {
     let mut keys = db.raw_iterator_cf(&meta_family(db)?);
     let mut replicas = Vec::new();

@@ -1,4 +1,4 @@
-//! Errors of Raft groups, for clients.
+//! Converts the errors of Raft groups to the errors that clients see.
 
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;

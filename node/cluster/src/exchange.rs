@@ -1,5 +1,5 @@
-//! Requests to a peer and its responses over one stream. Responses come in any order; a number says which request each
-//! belongs to.
+//! Multiplexes requests to a peer, and their responses, over one stream. Responses come in any order. A sequence number
+//! says which request each belongs to.
 
 use std::sync::Arc;
 
@@ -53,7 +53,7 @@ impl<Q: Send + 'static, A: Send + 'static> Exchanges<Q, A> {
     }
 }
 
-/// A guard that removes a request from the table, however the wait for its response ends.
+/// A guard that removes a request from the exchange's pending requests, however the wait for its response ends.
 struct Forget<'a, Q, A>(&'a Exchange<Q, A>, u64);
 
 impl<Q, A> Drop for Forget<'_, Q, A> {
@@ -63,8 +63,8 @@ impl<Q, A> Drop for Forget<'_, Q, A> {
 }
 
 impl<Q, A> Exchange<Q, A> {
-    /// Waits for room in the queue, sends a request, and returns its response. `request` gets a sequence number, which
-    /// the request has to carry.
+    /// Waits for room in the queue, sends a request, and returns its response. The closure `request` builds the request
+    /// from a sequence number, which the request has to carry.
     pub async fn request(&self, request: impl FnOnce(u64) -> Q) -> Result<A, NetworkError> {
         let room = self.out.reserve().await.map_err(|_| self.broken())?;
         self.send_and_wait(room, request).await

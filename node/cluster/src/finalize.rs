@@ -33,8 +33,8 @@ impl LevelKeeper {
         LevelKeeper { view, peers, meta }
     }
 
-    /// Raises the level to the highest that every node supports, and returns the new level. An error names the node
-    /// that keeps the level from rising.
+    /// Raises the level to the highest that every node supports, and returns the new level. If nodes are outdated or
+    /// don't respond, the error names them.
     pub async fn finalize(&self) -> Result<u32, ApiError> {
         let level = self.level()?;
         if level == HIGHEST {
@@ -83,8 +83,8 @@ impl LevelKeeper {
     }
 }
 
-/// Asks all nodes, and returns the highest level that every one supports at this moment. A node may have been rolled
-/// back since its last probe, and a higher level would lock it out.
+/// Asks all nodes, and returns the highest level that every one supports at this moment. The results of the last probes
+/// aren't enough: a node may have been downgraded since then, and a higher level would lock it out.
 async fn current_common_level(peers: &Peers) -> Result<u32, String> {
     let requests = peers.others().into_iter().map(async |node| {
         let has_responded = hello(peers, node)

@@ -1,4 +1,4 @@
-//! The frame of small durable records: magic, version, checksum, body.
+//! The framing of small durable records: a magic number, a version and a checksum, followed by the body.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

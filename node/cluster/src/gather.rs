@@ -11,7 +11,7 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use quorate_proto::internal::{AppendFrame, AppendFrames};
 use tokio::sync::mpsc;
 
-/// A message is sent once it holds this number of bytes, whatever else is ready.
+/// A message is sent once it holds this number of bytes, even if more frames are ready.
 const MESSAGE_BYTES: usize = 1 << 20;
 /// A message is sent once it has waited this many times for more frames, so that a busy node doesn't delay frames for
 /// long.

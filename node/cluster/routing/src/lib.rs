@@ -241,7 +241,7 @@ impl Router {
     }
 
     /// Races a slow attempt against a second attempt. Returns the attempt to continue with, and its result if it has
-    /// ended.
+    /// ended. No second attempt is made if the first is local or responds in time, or if no hedge is available.
     ///
     /// The race ends as soon as either attempt receives its first message, so a query never holds two responses in
     /// memory.
@@ -319,7 +319,8 @@ impl Router {
         let mut balancer = self.balancer.lock();
         match error.map(|error| error.code) {
             None => balancer.succeeded(pick),
-            // This isn't held against the node, because it can still serve the data that isn't archived.
+            // This doesn't count as a failure of the node, because the node can still serve the data that isn't
+            // archived.
             Some(ErrorCode::ArchiveUnavailable) => balancer.inconclusive(pick),
             // `StaleRing` doesn't count as a failure of the node, because a node from which one shard has moved still
             // serves its other shards.

@@ -1,4 +1,4 @@
-//! Reads against scripted replicas, in virtual time.
+//! Tests of reads from scripted replicas, in virtual time.
 
 use std::cell::{Cell, RefCell};
 use std::future::ready;
@@ -173,7 +173,7 @@ async fn a_read_follows_its_shard_to_new_nodes_and_removed_ones_are_forgotten() 
             on(&[4])
         }
     };
-    // The new node learns of the move even later.
+    // Node 4, which gets the replica, learns of the move even later than the reading node.
     let read_at = |target: Target| {
         if target.node == 4 && Instant::now() > known_at + ms(100) {
             ready(Ok(4))

@@ -46,7 +46,8 @@ pub trait Prober: Sync {
 pub enum Checked<E> {
     /// The link is up, and needs no further check.
     Up,
-    /// The link flaps or works again. It keeps its relay until it has worked for long enough.
+    /// The link still counts as down, although it works again or only flaps. It keeps its relay until it has worked for
+    /// long enough.
     Recovering,
     /// A new connection has failed with this error.
     Failing(E),
@@ -55,9 +56,9 @@ pub enum Checked<E> {
 /// Pings `node` on the open connection and on a new one. If neither responds in time, the link is down and gets a
 /// relay.
 ///
-/// A link that flaps gets a relay sooner, if that relay responds twice before either ping does. Its outages may each
-/// end before a ping times out. Requests can still hang through several of them, because TCP waits longer and longer
-/// before it sends a lost packet again.
+/// A link that flaps gets a relay sooner: as soon as a relay has responded twice while neither of the two pings has.
+/// This is needed because each outage of such a link may end before a ping times out. Requests can still hang through
+/// several outages, because TCP waits longer and longer before it retransmits a lost packet.
 pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> Checked<P::Error> {
     let began = prober.now();
     let flaps = prober.with_link(node, |links| links.flaps(node, began));
@@ -126,8 +127,8 @@ async fn find_relay(prober: &impl Prober, node: u64, candidates: Vec<u64>) -> Op
     None
 }
 
-/// Returns a near relay through which `node` has responded twice. One response would not show that the direct link is
-/// at fault, because a node that was busy responds on all connections at once.
+/// Returns a relay with a short round trip through which `node` has responded twice. One response would not show that
+/// the direct link is at fault, because a node that was busy responds on all connections at once.
 async fn find_twice_responding_relay(prober: &impl Prober, node: u64) -> Option<u64> {
     let candidates = prober.with_link(node, |links| links.near_relay_candidates(node, prober.now()));
     let relay = find_relay(prober, node, candidates).await?;
@@ -145,7 +146,7 @@ mod tests {
     struct Node {
         links: Mutex<Connectivity>,
         working: Vec<Connection>,
-        /// The time that a ping takes on the direct link. One through a relay takes [`RELAYED_PING`].
+        /// The time that a ping takes on the direct link. A ping through a relay takes [`RELAYED_PING`].
         direct_ping: Duration,
         /// The time by which the open connection is slower than a new one.
         open_stall: Duration,

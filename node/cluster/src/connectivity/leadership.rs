@@ -9,12 +9,13 @@ use super::hold_down::HoldDown;
 use super::rating::{Drawback, Rating, Voters};
 use super::table::Connectivity;
 
-/// For this long after a node's discovery or Kafka source has recovered, the recovery doesn't make that node a better
-/// leader. Nodes retry a failed source within 30 s, so when an outage ends, one node always recovers before the others.
+/// For this long after a node's service discovery or Kafka source has recovered, the recovery doesn't make that node a
+/// better leader. Nodes retry a failed source within 30 s, so after a common outage, one node recovers up to that long
+/// before the others.
 const SOURCE_RECOVERY: Duration = Duration::from_secs(35);
 
-/// Returns how long a drawback has to last before it counts. The delay has three reasons: a link that is down may be
-/// about to get a relay, a leader notices a lost quorum only after a while, and nodes notice a failing source at
+/// Returns how long a drawback has to last before it counts. There are three reasons to wait: a link that is down may
+/// be about to get a relay, a leader notices a lost quorum only after a while, and nodes notice a failing source at
 /// different moments.
 fn min_duration(drawback: Drawback) -> Duration {
     match drawback {
@@ -27,9 +28,10 @@ fn min_duration(drawback: Drawback) -> Duration {
 /// A node to which a leader should give its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Handover {
-    /// The given node is a better leader than this one, so the group should be handed over at once.
+    /// The given node is a better leader than this node, which has the given drawback. The group should be handed over
+    /// at once.
     GiveWay(u64, Drawback),
-    /// The preferred node is as good as this one, and has been for a while.
+    /// The preferred node would be as good a leader as this node, and has been for a while.
     Preferred(u64),
 }
 
@@ -52,7 +54,7 @@ struct Rival {
     incarnation: Option<u64>,
     has_same_rules: bool,
     hold_down: HoldDown,
-    /// When one of the voter's sources last began to work again.
+    /// When one of the voter's service discovery or Kafka sources last recovered from a failure.
     source_recovered: Option<Duration>,
     /// Whether the voter has been as good as this node for long enough, and can be elected.
     is_steady: bool,
@@ -61,7 +63,8 @@ struct Rival {
     outdoes_by: Option<Drawback>,
 }
 
-/// Compares this node with the other voters of a group, tick by tick. Groups with the same voters share one instance.
+/// Compares this node with the other voters of a group, at each call of `update`. Groups with the same voters share one
+/// instance.
 #[derive(Debug, Default)]
 pub struct LeaderChoice {
     own: Rating,
@@ -79,8 +82,8 @@ impl LeaderChoice {
     ) {
         self.own = links.rating(links.own, voters, now);
         let gets_only_heartbeats = |node: u64| may_lead(node) && !links.is_usable(node);
-        // `without_entries` are the voters that entries can't reach. They include voters that don't get heartbeats
-        // either, because a wrong MTU also stops the heartbeats on a link that needs a new connection.
+        // `without_entries` are the voters to which this node can't send Raft entries. Voters that don't get heartbeats
+        // either are included, because a wrong MTU also stops the heartbeats on a link that needs a new connection.
         let without_entries = voters.nodes.iter().filter(|node| !links.is_usable(**node));
         let cannot_commit = without_entries.count() * 2 > voters.nodes.len()
             && voters.nodes.iter().copied().any(gets_only_heartbeats)

@@ -11,14 +11,14 @@ use super::hold_down::HoldDown;
 
 /// The timeout of a ping. It covers a new connection, its handshake and one request, and allows for a lost packet.
 pub const PING_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The number of probes whose lowest time is taken as the round trip. Several are needed, because a lost packet delays
-/// a single probe.
+/// The number of recent probes whose lowest time is taken as the round trip. Several are needed, because a lost packet
+/// delays a single probe.
 const SAMPLES: usize = 3;
 /// A link is reported as slow after this many slow probes in a row. Fewer wouldn't do, because a lossy link
 /// occasionally has three in a row.
 const SLOW_SAMPLES: usize = 5;
-/// A link's usual round trip is the lowest one in the current or the previous period of this length. Probes between
-/// busy nodes don't count.
+/// A link's *usual* round trip is the lowest one in the current or the previous period of this length. Probes that were
+/// made while a node's CPUs were busy don't count.
 const USUAL_PERIOD: Duration = Duration::from_secs(3_600);
 /// A link flaps if two of its probes were overdue within this time.
 const FLAP_PERIOD: Duration = Duration::from_secs(60);
@@ -123,7 +123,8 @@ impl Link {
         }
     }
 
-    /// Records the response to a probe. Up to `cpu_delay` of the probe's time is due to busy nodes.
+    /// Records the response to a probe. `cpu_delay` is an upper bound of the time that the probe spent waiting for a
+    /// CPU on the two nodes.
     pub(super) fn responded(&mut self, began: Duration, cpu_delay: Duration, now: Duration) {
         let total = now.saturating_sub(began);
         // A probe through a relay says nothing about the direct link. A probe slower than `PING_TIMEOUT` is ignored
@@ -141,8 +142,8 @@ impl Link {
         if cpu_delay < NOISE && self.samples.len() >= SAMPLES {
             self.lowest[0] = self.lowest[0].min(total);
         }
-        // `cpu_delay` is an upper bound, so the result is kept at or above the usual round trip. Otherwise a busy node
-        // would seem nearer than it is.
+        // `cpu_delay` is only an upper bound, so subtracting it may remove too much. The result is therefore kept at or
+        // above the usual round trip. Otherwise a busy node would seem nearer than it is.
         let on_network = total
             .saturating_sub(cpu_delay)
             .max(self.usual().unwrap_or_default())
@@ -168,7 +169,7 @@ impl Link {
         self.seen.state == LinkState::Up && self.overdue[1].is_some_and(is_recent)
     }
 
-    /// Returns the lowest network time of the last `count` probes, if there are that many.
+    /// Returns the lowest network time of the last `count` probes, or `None` if there were fewer probes.
     fn lowest_on_network(&self, count: usize) -> Option<Duration> {
         let times = self.samples.iter().take(count).map(|sample| sample.on_network);
         times.min().filter(|_| self.samples.len() >= count)

@@ -7,9 +7,9 @@ use quorate_fault::mutant;
 use super::link::{LinkState, Observation, is_much_longer};
 use super::table::Connectivity;
 
-/// The margin between two observations of a node's links. A successful probe proves that a node is alive only if it was
-/// sent at least this long after another link of that node began to fail. An earlier probe may have been answered just
-/// before the crash that broke the other link.
+/// The margin for comparing the times of two observations of a node's links. Suppose that one link of a node began to
+/// fail. A successful probe on another link proves that the node is still alive only if it was sent at least this long
+/// afterwards. An earlier probe may have been answered just before a crash that broke the first link.
 const SAME_MOMENT: Duration = Duration::from_millis(500);
 
 /// The voters of a group.
@@ -21,8 +21,8 @@ pub struct Voters {
     pub max_round_trip: Duration,
 }
 
-/// The number of links to and from a node that are down through that node's fault and have no relay. Links with voters
-/// count most, because a replica that can't reach its leader falls behind.
+/// The number of a node's incoming and outgoing links that are down, have no relay, and are that node's fault. Links
+/// with voters count most, because a replica that can't reach its leader falls behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CutLinks {
     with_voters: usize,
@@ -39,8 +39,8 @@ pub(super) struct Rating {
     pub(super) round_trip: Option<Duration>,
     /// Whether `round_trip` is too long for an election. An existing leader keeps working across such links.
     pub(super) is_too_far: bool,
-    /// The total weight of the sources that the voter can't read, or `None` if the voter hasn't reported this weight
-    /// lately.
+    /// The total weight of the discovery and Kafka sources that the voter can't read, or `None` if the voter hasn't
+    /// reported this weight lately.
     pub(super) failing_sources: Option<u32>,
 }
 
@@ -62,8 +62,8 @@ pub enum Drawback {
 }
 
 impl Drawback {
-    /// Whether the drawback may keep the followers from catching up, so that the leader has to step down without
-    /// waiting for them.
+    /// Whether the drawback concerns links. Such a drawback may keep the followers from catching up, so the leader may
+    /// have to step down without waiting for them.
     pub fn is_of_links(self) -> bool {
         self != Drawback::FailingSources
     }
@@ -99,8 +99,8 @@ impl Rating {
         self.drawback_by(other, is_much_longer)
     }
 
-    /// Whether this node may take leadership from `other`. A node needs a shorter round trip to take leadership than to
-    /// keep it, so that leadership doesn't flap for a node near the threshold.
+    /// Whether this node may take leadership from `other`. The limit on the round trip is stricter for taking
+    /// leadership than for keeping it, so that leadership doesn't flap for a node near the threshold.
     pub(super) fn is_as_good_as(&self, other: &Rating) -> bool {
         let is_longer = |own: Duration, other: Duration| is_much_longer(2 * own, other.mul_f64(1.5));
         self.drawback_by(other, is_longer).is_none()
@@ -152,8 +152,8 @@ impl Connectivity {
     }
 
     /// Counts the unusable links between `node` and `others` for which `node` is to blame. A link counts only if the
-    /// node at its other end has a working link with a third node in the same direction. So no node is blamed for its
-    /// links to a dead or isolated node.
+    /// node at its other end has a working link with a third node, in the same direction (incoming or outgoing). So no
+    /// node is blamed for its links to a dead or isolated node.
     fn cut_links(&self, node: u64, others: impl Iterator<Item = u64>, now: Duration) -> usize {
         let link = |from, to| self.observation(from, to, now);
         let mut count = 0;

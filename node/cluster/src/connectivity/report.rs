@@ -11,11 +11,12 @@ use super::link::{LinkState, Observation};
 #[derive(Debug, Clone)]
 pub(super) struct Report {
     pub(super) received: Duration,
-    /// The reporting node's links, by the node that each leads to.
+    /// The reporting node's links, keyed by the node that each leads to.
     pub(super) links: BTreeMap<u64, Observation>,
     pub(super) failing_sources: u32,
     pub(super) incarnation: u64,
-    /// The reporting node's CPU delay, or `None` if it runs release 0.7.0, which doesn't report one.
+    /// The reporting node's *CPU delay*: how long its requests wait for a CPU. `None` if the node runs release 0.7.0,
+    /// which doesn't report that.
     pub(super) cpu_delay: Option<Duration>,
 }
 

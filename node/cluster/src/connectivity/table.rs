@@ -9,8 +9,8 @@ use quorate_proto::internal::ConnectivityReport;
 use super::link::{Link, LinkState, Observation, Reach, is_much_longer};
 use super::report::{Report, encode_link, micros};
 
-/// How long a peer's report is valid. While one node doesn't answer, the peer probes the others only every three
-/// seconds, so this must be longer.
+/// How long a peer's report is valid. It must be longer than three seconds, because while one node doesn't answer, the
+/// peer probes the others only that often.
 const REPORT_VALID_FOR: Duration = Duration::from_secs(6);
 
 /// How long a measurement of this node's own CPU delay is valid.
@@ -44,9 +44,10 @@ pub struct Connectivity {
     pub(super) own: u64,
     links: BTreeMap<u64, Link>,
     reports: BTreeMap<u64, Report>,
-    /// For each kind of source, such as discovery or Kafka, the total weight of those that this node can't read.
+    /// For each kind of source, such as discovery or Kafka, the total weight of the sources that this node can't read.
     failing_sources: BTreeMap<&'static str, u32>,
-    /// This node's last round trips to itself, by the time at which they ended.
+    /// The latest measurements of this node's *CPU delay*, which is the round trip of a request to itself. They are
+    /// keyed by the time at which they ended.
     cpu_delays: BTreeMap<Duration, Duration>,
 }
 
@@ -90,8 +91,8 @@ impl Connectivity {
         self.links.get(&node).is_some_and(|link| link.flaps(now))
     }
 
-    /// Records that this node has responded to its own probe. No network is involved, so the time measures its CPU
-    /// delay.
+    /// Records that this node has responded to its own probe. No network is involved, so the probe's time measures the
+    /// node's CPU delay.
     pub fn responded_to_itself(&mut self, began: Duration, now: Duration) {
         self.cpu_delays = self
             .cpu_delays
@@ -123,12 +124,13 @@ impl Connectivity {
         }
     }
 
-    /// Notes that this node's log has grown. Entries go over streams that stay open, so they don't show as requests.
+    /// Records traffic on all links because this node's Raft log has grown. Entries go over streams that stay open, so
+    /// `note_traffic` doesn't see them.
     pub fn note_entries(&self) {
         self.links.values().for_each(Link::note_traffic);
     }
 
-    /// Whether the next probe of `node` has to be padded to the size of an entry, so that a narrow link or a wrong MTU
+    /// Whether the next probe of `node` has to be padded to the size of an entry, so that low bandwidth or a wrong MTU
     /// affects the probe as it would an entry. Probes stay small only on a link that works both ways and has been idle
     /// since the last call.
     pub fn take_need_for_padding(&self, node: u64, now: Duration) -> bool {
@@ -179,7 +181,7 @@ impl Connectivity {
         (now.saturating_sub(report.received) < REPORT_VALID_FOR).then_some(report)
     }
 
-    /// Returns the start count that `node` sent in its last report.
+    /// Returns the incarnation (the number of the start) that `node` sent in its last report.
     pub(super) fn incarnation(&self, node: u64) -> Option<u64> {
         self.reports.get(&node).map(|report| report.incarnation)
     }
@@ -215,7 +217,7 @@ impl Connectivity {
         [(from, via), (via, to)].into_iter().filter_map(part).sum()
     }
 
-    /// All links that are known, in the order of their nodes.
+    /// Returns all known links, sorted by `from` and then by `to`.
     pub fn links(&self, now: Duration) -> Vec<LinkStatus> {
         let own = self.links.iter().map(|(to, link)| (self.own, *to, &link.seen));
         let reporters = self.reports.keys();
@@ -259,8 +261,8 @@ impl Connectivity {
         self.links.get(&node)?.seen.relay
     }
 
-    /// Returns the round trip to `node`, through its relay if it has one. Timeouts depend on this value, so it uses
-    /// this node's very first probe, whereas a [`LinkStatus`] waits for several probes.
+    /// Returns the round trip to `node`, through its relay if it has one. Timeouts depend on this value, so it is
+    /// available from this node's very first probe on, whereas the round trip in a [`LinkStatus`] needs several probes.
     pub fn round_trip(&self, node: u64, now: Duration) -> Option<Duration> {
         let direct = |node| self.links.get(&node)?.request_time();
         match self.relay(node) {
@@ -276,13 +278,13 @@ impl Connectivity {
         self.is_down(node) || round_trip.is_some_and(|time| others.any(|other| is_much_longer(time, other)))
     }
 
-    /// Whether no link is down or about to change, so that probes may be rare.
+    /// Whether no link is down or about to change its state. Probes may then be sent less often.
     pub fn is_settled(&self) -> bool {
         self.links.values().all(Link::is_settled)
     }
 
-    /// Returns the nodes that may relay to `node`: the current relay first, and then the others that reach it, ordered
-    /// by round trip.
+    /// Returns the nodes that may relay to `node`, which are those with working links from this node and to `node`. The
+    /// current relay comes first if it is among them, and the others are ordered by round trip.
     pub fn relay_candidates(&self, node: u64, now: Duration) -> Vec<u64> {
         let present = self.relay(node);
         let candidates = self.links.iter().filter_map(|(via, first)| {

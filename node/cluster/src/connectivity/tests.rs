@@ -16,7 +16,7 @@ struct Cluster {
     voters: Voters,
     tables: BTreeMap<u64, Connectivity>,
     choices: BTreeMap<u64, LeaderChoice>,
-    /// The round trips that aren't 1 ms; `None` for a link that is cut.
+    /// The round trips of the links that differ from the default of 1 ms. `None` stands for a link that is cut.
     links: BTreeMap<(u64, u64), Option<Duration>>,
     /// A node that sends no reports.
     old_release: Option<u64>,
@@ -24,7 +24,7 @@ struct Cluster {
     silent: Option<u64>,
     /// A node that runs release 0.7.0, which chooses leaders by other rules.
     other_rules: Option<u64>,
-    /// What the CPUs of a node add to each probe that it sends or answers.
+    /// The delay that a node's busy CPUs add to each probe that it sends or answers.
     cpu_delays: BTreeMap<u64, Duration>,
 }
 
@@ -74,8 +74,8 @@ impl Cluster {
         self.set_relay(2, 1, Some(3));
     }
 
-    /// Cuts and heals the link between nodes 1 and 2 repeatedly, until the nodes wait for more than a minute before
-    /// they trust the link again.
+    /// Cuts and heals the link between nodes 1 and 2 repeatedly, so that afterwards the nodes wait for more than a
+    /// minute before they trust the link again.
     fn flap_and_bridge(&mut self) {
         for _ in 0..5 {
             self.bridge();
@@ -88,7 +88,7 @@ impl Cluster {
         self.links.clear();
     }
 
-    /// Sets the links between `node` and all others.
+    /// Sets the round trip of all links to and from `node`. `None` cuts them.
     fn set_all(&mut self, node: u64, round_trip: Option<Duration>) {
         for other in self.nodes.clone() {
             self.links
@@ -405,7 +405,8 @@ fn a_node_that_would_have_no_quorum_gets_no_group() {
         let mut cluster = Cluster::with_voters(5, voters);
         cluster.set_all(1, Some(ms(100)));
         cluster.set_all(4, None);
-        // With four voters, only node 1 reaches node 3. The others need node 3 for a majority of three.
+        // With four voters, the link between nodes 2 and 3 is cut too. Node 4 is already cut off, so only node 1 still
+        // reaches a majority of three.
         cluster.links.extend(
             [((2, 3), None), ((3, 2), None)]
                 .into_iter()

@@ -28,8 +28,8 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reads, changes and watches documents from any node.
 ///
-/// [`latest`](Self::latest) is linearizable. All other reads are local: they cost no message, and may be out of date.
-/// A change with an expected revision is safe after either kind of read.
+/// [`latest`](Self::latest) is linearizable. All other reads are local: they send no message, and may be out of date. A
+/// change with an expected revision is safe after either kind of read.
 #[derive(Clone)]
 pub struct DocumentStore {
     view: Arc<CurrentView>,
@@ -103,8 +103,8 @@ impl DocumentStore {
         })
     }
 
-    /// Puts or removes a document, if it has the revision that the change expects. A change that a user asked for has a
-    /// `record` for the audit log. The call may be retried after any error.
+    /// Stores or removes a document, if it has the revision that the change expects. Pass a `record` for the audit log
+    /// if a user asked for the change. The call may be retried after any error.
     pub fn compare_and_set(
         &self,
         change: DocumentChange,
@@ -129,7 +129,7 @@ impl DocumentStore {
         self.view.learn(APPLY_TIMEOUT, is_applied).await;
     }
 
-    /// Waits until local reads show a change of any document that is later than `revision`.
+    /// Waits until local reads show a revision later than `revision`, for any document.
     pub async fn changed_after(&self, revision: u64) {
         self.view.until(|view| view.documents.revision() > revision).await;
     }
@@ -222,8 +222,8 @@ pub struct DocumentSubscription {
 }
 
 impl DocumentSubscription {
-    /// Waits until a document of the kind differs from what the last call returned, and returns all documents. The first call
-    /// waits only for the cluster to form. Cancelling the call loses no change.
+    /// Waits until a document of the subscribed kind differs from what the last call returned, and returns all
+    /// documents. The first call waits only for the cluster to form. Cancelling the call loses no change.
     pub async fn changed(&mut self) -> Arc<Documents> {
         let seen = self.seen.as_ref();
         let kind = self.kind;

@@ -1,4 +1,5 @@
-//! The document store over a real meta group of one replica. The view follows only when a test says so, as on a node that lags.
+//! Tests of the document store over a real meta group of one replica. The view is updated only when a test says so,
+//! which simulates a node that lags.
 
 use futures_util::FutureExt as _;
 use quorate_raft_log::MemDisk;

@@ -20,8 +20,8 @@ use crate::peers::{Peers, Purpose};
 /// The pause between two attempts of each step of the formation.
 pub(super) const POLL: Duration = Duration::from_millis(200);
 
-/// Binds every peer, which is the bootstrapping node's remaining work. This runs concurrently with the meta group,
-/// which needs only a majority of the peers.
+/// Binds every peer to the new cluster, which is the bootstrapping node's remaining work. The meta group starts
+/// concurrently, because it needs only a majority of the peers.
 pub async fn bind_peers(binding: Arc<Binding>, peers: Arc<Peers>, readiness: Arc<Readiness>) {
     loop {
         let Some(identity) = binding.identity() else {

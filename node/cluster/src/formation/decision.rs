@@ -1,4 +1,4 @@
-//! What a node that belongs to no cluster does next. It does no I/O.
+//! Decides what a node that belongs to no cluster does next. This module does no I/O.
 //!
 //! Enforces IDS-3 and IDS-8.
 
@@ -20,9 +20,9 @@ pub struct Situation {
     /// The cluster of this node's data directory, if the node has run with another directory since it last used this
     /// one.
     pub former: Option<ClusterInstance>,
-    /// The responses of its peers to `Hello`.
+    /// The peers' responses to `Hello`, keyed by node id.
     pub responses: BTreeMap<u64, HelloResponse>,
-    /// The peers that haven't responded, as text.
+    /// A description of each peer that hasn't responded.
     pub silent: Vec<String>,
     /// A node that counts this node as a member of its cluster, but isn't among this node's peers.
     pub claim: Option<NodeAddress>,
@@ -57,8 +57,8 @@ pub enum Wait {
     /// The listed peers haven't responded, and may have data.
     #[error("peers that have not answered yet: {}", .0.join(", "))]
     Unreachable(Vec<String>),
-    /// A member looks for this node, but an operator has to decide whether the node joins. Without a certificate, this
-    /// node may be an unrelated server on the port of a stopped member.
+    /// A member looks for this node, but an operator has to decide whether the node joins. That is because this node
+    /// has no certificate, so it may be an unrelated server that listens on the port of a stopped member.
     #[error(
         "a decision: node {member} at {at} looks for this empty node as a member of its cluster. If this node's volume \
          isn't mounted, stop the node and mount it. If it has lost its disk, start it with --join {at} and a token from \
@@ -97,14 +97,14 @@ pub enum Wait {
         /// A node that lacks `restore_from`.
         without: u64,
     },
-    /// The node has run with another data directory since this one, and no member of its cluster responds.
+    /// The node has run with another data directory since it last used this one, and no member of its cluster responds.
     #[error(
         "a member of its cluster. The node has run with another data directory since this one, so it has to rejoin. If \
          the cluster is lost, `quorate accept-rollback` lets this directory start as it is"
     )]
     Members,
-    /// The given node runs an older version. As the leader, that version would replace replicas that their groups still
-    /// need.
+    /// The given node runs an older version. As the leader, that version would let this node rejoin even if that
+    /// replaces replicas that their groups still need.
     #[error(
         "node {0} to be upgraded: this node has run with another data directory since this one, and that version \
          can't check whether it is safe to rejoin"
@@ -113,7 +113,7 @@ pub enum Wait {
 }
 
 impl Situation {
-    /// The next step.
+    /// Returns the next step.
     pub fn decide(&self) -> Decision {
         let decided = self.by_members().or_else(|| self.by_claim());
         decided.unwrap_or_else(|| self.obstacle().map_or(Decision::Bootstrap, Decision::Wait))

@@ -206,7 +206,8 @@ async fn join(
     Ok(())
 }
 
-/// Asks every peer who it is. Returns the responses and, as text, who did not respond and why.
+/// Asks every peer who it is. Returns the responses, and a description of each peer that didn't respond or responded
+/// with an unexpected node id.
 async fn hello_all(peers: &Arc<Peers>) -> (BTreeMap<u64, HelloResponse>, Vec<String>) {
     let calls = peers
         .nodes()

@@ -20,11 +20,12 @@ use crate::peers::{Peers, now};
 use crate::view::CurrentView;
 
 const TICK: Duration = Duration::from_secs(1);
-/// The shorter tick that is used while the node waits for the first leader of a shard.
+/// The shorter interval that replaces `TICK` after startup, while the node waits for the first leader of a shard.
 const FIRST_TICK: Duration = Duration::from_millis(100);
-/// Requests wait for an election, so a shard counts as unavailable only after this time without a leader.
+/// A shard counts as unavailable only after this time without a leader, because requests wait for an election to end.
 const GRACE: Duration = Duration::from_secs(3);
-/// The timeout for getting the read index of a shard whose state is otherwise unknown, and for applying up to it.
+/// The timeout for getting the read index of a shard that isn't known to work, and also for applying entries up to that
+/// index.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shards that this node can neither write nor read linearizably.
@@ -66,7 +67,7 @@ impl Availability {
         }
     }
 
-    /// The shards that haven't worked lately, if there are any.
+    /// Returns the shards that haven't worked within `GRACE`, or `None` if there are no such shards.
     pub fn unavailable(&self) -> Option<Unavailable> {
         let view = self.view.get().filter(|_| !mutant!("ready_without_leaders"))?;
         let mut shards = self.look();
@@ -108,9 +109,9 @@ impl Availability {
         })
     }
 
-    /// Whether a shard that has returned `read_index` also accepts writes and answers queries. If the shard's leader is
-    /// distant, the local replica must reach that index in time. Otherwise queries would go to other nodes, and would
-    /// wait behind the entries that fill the link.
+    /// Whether a shard whose leader has returned `read_index` also accepts writes and answers queries. If the leader is
+    /// distant, the local replica must reach that index within `PROBE_TIMEOUT`. Otherwise queries would go to other
+    /// nodes, and would wait behind the entries that saturate the link.
     async fn works(&self, shard: GroupId, read_index: u64) -> bool {
         if self.leaders.fails_writes(shard) {
             return false;

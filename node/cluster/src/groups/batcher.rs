@@ -1,9 +1,10 @@
 //! Collects the parts of many requests at a group's leader into one Raft entry.
 //!
-//! A replication batch costs the same for one part as for a thousand: it wakes some forty tasks on three nodes. So
-//! entries are closed at ticks that are a few milliseconds apart, and all groups use the same ticks. The log writers
-//! can then sync the entries of all groups together, and the entries travel in the same packets. Ticks follow the wall
-//! clock, so nodes whose clocks agree have the same ticks, although correctness doesn't depend on this.
+//! A replication batch costs the same for one part as for a thousand: it wakes some forty tasks on three nodes. So an
+//! entry collects parts until it is *closed* (proposed) at a *tick*. Ticks are a few milliseconds apart, and all groups
+//! use the same ticks. The log writers can then sync the entries of all groups together, and the entries travel in the
+//! same packets. Ticks follow the wall clock, so nodes whose clocks agree have the same ticks, although correctness
+//! doesn't depend on this.
 //!
 //! A large entry gains little by waiting, and its sender loses time. So the time between two ticks is divided into
 //! steps, and a large entry closes at the next step.
@@ -26,7 +27,7 @@ use tokio::time::Instant;
 
 use super::replica::Replica;
 
-/// An entry of this size, about 200 samples, doesn't wait for the tick.
+/// An entry of at least this size, about 200 samples, closes at the next step instead of the next tick.
 const LARGE_ENTRY_BYTES: usize = 1 << 10;
 /// The maximum size of an entry with several parts, whatever is configured. The log accepts 4 MiB in one entry, and 8
 /// MiB in flight.
@@ -34,7 +35,7 @@ const MAX_BATCH_BYTES: usize = 2_000 << 10;
 /// A commit that takes longer than this is waiting for a distant follower, so more entries have to be in flight.
 const DISTANT_COMMIT: Duration = Duration::from_millis(50);
 /// The factor by which the limit of entries in flight is raised while commits take longer than `DISTANT_COMMIT`. It
-/// applies only as long as the entries are small.
+/// applies only while less than half of `MAX_BATCH_BYTES` is in flight.
 const DISTANT_FACTOR: usize = 8;
 /// The number of steps between two ticks.
 const STEPS: u32 = 5;
@@ -49,7 +50,7 @@ pub struct BatchLimits {
     pub linger: Duration,
     /// The maximum number of entries in flight per group. At the limit, parts accumulate for the next entry.
     pub in_flight: usize,
-    /// The maximum number of waiting parts per group. Further ones are refused as overload.
+    /// The maximum number of waiting parts per group. Further parts are refused with `Overloaded`.
     pub queue: usize,
 }
 
@@ -77,7 +78,7 @@ struct Pace {
     bytes_in_flight: usize,
 }
 
-/// Makes the entries of a kind of group.
+/// Builds and commits the entries of one kind of group.
 pub trait Proposer: Send + Sync + 'static {
     /// The result for one part.
     type Outcome: Send + 'static;
@@ -150,7 +151,8 @@ impl<P: Proposer> Batchers<P> {
         queue.map_or(0, |queue| self.limits.queue - queue.parts.capacity())
     }
 
-    /// The queue of a replica. Its task starts at the first use, and ends when the replica is closed or the queue dropped.
+    /// Returns the queue of a replica. The queue's task starts at the first use, and ends when the replica is closed or
+    /// the queue is dropped.
     fn queue(&self, replica: &Arc<Replica>) -> mpsc::Sender<Submitted<P>> {
         let existing = |queues: &HashMap<GroupId, Queue<P>>| {
             let queue = queues.get(&replica.id())?;
@@ -283,7 +285,8 @@ async fn propose<P: Proposer>(replica: Arc<Replica>, batch: Vec<Submitted<P>>, p
     match result {
         Ok(outcomes) => {
             for (reply, outcome) in replies.into_iter().zip(outcomes) {
-                // The send fails if the requester is gone. Its part is stored anyway.
+                // The send fails if the requester has stopped waiting. That is ignored, because its part is stored
+                // anyway.
                 let _ = reply.send(Ok(outcome));
             }
         }

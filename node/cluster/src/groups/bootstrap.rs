@@ -15,7 +15,7 @@ use crate::meta_replica::MetaReplica;
 use crate::peers::Peers;
 use crate::view::View;
 
-/// The time between two attempts while something is missing.
+/// The time between two attempts while a wanted group is missing.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Bootstraps missing groups. It never returns.

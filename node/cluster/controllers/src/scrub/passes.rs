@@ -114,8 +114,8 @@ impl Passes<'_> {
         all.into_iter().min_by_key(|(_, rank)| *rank).map(|(key, _)| key)
     }
 
-    /// Continues the pass of a replica for one `TURN`. If the replica has no pass in progress, begins one in the scrub
-    /// epoch `epoch`.
+    /// Continues the pass of a replica for one `TURN`. If the replica has no pass in progress, begins one. `epoch` is
+    /// the current value of `Scrubs::epoch`, which a new pass records.
     async fn take_turn(&mut self, key: Key, epoch: u64) {
         let (group, replica) = key;
         let replicas = &self.scrubber.context.replicas;
