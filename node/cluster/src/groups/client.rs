@@ -61,7 +61,7 @@ pub trait GroupNetwork: Send + Sync {
     ) -> BoxFuture<'_, Result<WatchCallResponse, ApiError>>;
 }
 
-/// Sends requests to one group. They may be carried out more than once, so they have to be idempotent.
+/// Sends requests to one group. A request may be carried out more than once, so requests have to be idempotent.
 #[derive(Clone)]
 pub struct GroupClient {
     name: String,
@@ -190,8 +190,8 @@ impl GroupNetwork for Grpc {
             let Some(node) = self.peers.info(node).filter(|_| !has_relay) else {
                 return false;
             };
-            // A timeout is needed because the kernel keeps trying for minutes on a link that loses all packets. The
-            // caller may have got a relay long before that.
+            // A timeout is needed because the kernel keeps trying to connect for minutes on a link that loses all
+            // packets. Long before that, the link may have got a relay through which the caller can reach the node.
             let connecting = tokio::net::TcpStream::connect(node.grpc);
             let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
             matches!(connected, Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused)
@@ -262,7 +262,7 @@ mod tests {
         }
     }
 
-    /// The test never yields, so no connection is made.
+    /// No real connection is made, because the test never yields to the runtime.
     #[tokio::test]
     async fn requests_of_the_low_lane_avoid_the_connection_of_read_indexes() {
         for lane in [Lane::High, Lane::Low] {

@@ -10,7 +10,8 @@ use tokio::time::Instant;
 
 use super::host::GroupHost;
 
-/// The time between two flushes of a node's small groups.
+/// The time between two flushes of a node's *small* groups, which are those whose kind has no flush schedule of its
+/// own.
 pub const FLUSH_INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of groups that are flushed concurrently. A purge can wait for seconds, and must not hold up the
 /// other groups.
@@ -48,7 +49,7 @@ async fn flush_small_groups(host: &GroupHost, interval: Duration) {
         if !has_interval_ended {
             continue;
         }
-        // This walks over RocksDB's files, so it is done only once in an interval.
+        // Reclaiming goes through all of RocksDB's files, so it is done only once per interval.
         if let Err(error) = host.log.reclaim().await {
             tracing::warn!(%error, "disk space of the purged log is not given back yet");
         }
@@ -56,7 +57,8 @@ async fn flush_small_groups(host: &GroupHost, interval: Duration) {
     }
 }
 
-/// Purges the flushed entries of the large groups. Their logs normally keep such entries for a slow replica.
+/// While disk space is low, purges the flushed entries of the large groups (those with their own flush schedule) and
+/// reclaims the space. Their logs normally keep such entries for a slow replica.
 async fn trim_logs_while_disk_is_low(host: &GroupHost) {
     loop {
         next_tick(CHECK_INTERVAL).await;

@@ -23,7 +23,7 @@ use crate::view::CurrentView;
 /// Why a replica can't be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenReplicaError {
-    /// No kind has the group's id.
+    /// No known kind of group includes the group's id.
     #[error("this version doesn't know what group {0} is; start this node with the version of the others")]
     UnknownKind(GroupId),
     /// The replica's stored state can't be loaded.
@@ -49,7 +49,7 @@ pub struct GroupHost {
     pub replicas: Arc<Replicas>,
     /// The placement.
     pub view: Arc<CurrentView>,
-    /// Grants the disk space for flushes.
+    /// Decides whether there is enough disk space for a flush.
     pub room: Arc<Room>,
     /// Raft's timeouts and limits.
     pub config: GroupConfig,
@@ -95,8 +95,8 @@ impl GroupHost {
         }
         let opened = self.log.open_group(key.group, key.replica, machine, config);
         let group = opened.await.map_err(|error| match error {
-            // A state that is completely lost looks like a new, empty one. The loss shows only here, because the log
-            // has purged entries that the state hasn't applied.
+            // A state that is completely lost looks like a new, empty one. The loss shows only in this error, which
+            // says that the log has purged entries that the state hasn't applied.
             OpenError::AppliedBehindPurged { .. } if spec.is_dispensable => {
                 OpenReplicaError::DamagedState(error.to_string())
             }
@@ -141,7 +141,7 @@ impl GroupHost {
         Ok(true)
     }
 
-    /// The replicas that have data or a log on this node, and whether each has a log.
+    /// Returns the replicas that have data or a log on this node, and whether each has a log.
     pub(crate) async fn stored(&self) -> io::Result<BTreeMap<LogKey, bool>> {
         let mut stored = BTreeMap::new();
         for kind in self.replicas.kinds() {

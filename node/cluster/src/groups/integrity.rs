@@ -6,8 +6,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Converts the error of a kind's storage to the form that the cluster expects. Damage has the kind
-/// [`io::ErrorKind::InvalidData`].
+/// Converts the error of a kind's storage to the form that the cluster expects. If `is_damage` is set, the result has
+/// the error kind [`io::ErrorKind::InvalidData`].
 pub fn storage_error(is_damage: bool, error: impl Into<Box<dyn Error + Send + Sync>>) -> io::Error {
     if is_damage {
         io::Error::new(io::ErrorKind::InvalidData, error)
@@ -38,8 +38,8 @@ impl Scrub {
         }))
     }
 
-    /// Reads the next part of the replica, blocking on the disk. The caller has to hold the open replica, so that it
-    /// isn't erased meanwhile.
+    /// Reads the next part of the replica, blocking on the disk. Returns the number of bytes read, or `None` at the
+    /// end. The caller has to hold a reference to the open replica, so that it isn't erased meanwhile.
     pub fn step(&mut self) -> io::Result<Option<u64>> {
         (self.0)()
     }

@@ -38,8 +38,8 @@ pub struct KindSpec {
     /// Whether the kind's groups accept entries even when a node has no [room](crate::room). Set this only for groups
     /// with a small log.
     pub ignores_shortages: bool,
-    /// Whether the cluster's status lists the kind's groups. Released clients assume that every listed group but 0 is a
-    /// shard.
+    /// Whether the cluster's status lists the kind's groups. Released clients assume that every listed group except
+    /// group 0 is a shard.
     pub is_in_status: bool,
     /// Whether a node counts as ready even if its replica of this kind is damaged or lost, or if the group has lost its
     /// quorum because of damaged or lost replicas. Set this if the node's other groups don't depend on the kind.
@@ -70,8 +70,8 @@ impl KindSpec {
         }
     }
 
-    /// Returns the time before which data is due for the archive, or `None` if the kind has no local retention. The
-    /// result is based on the removal time, so a wrong clock doesn't cause data to be archived.
+    /// Returns the time before which data is due for the archive, or `None` if the kind has no local retention or that
+    /// is set to 0. The result is based on the removal time, so a wrong clock doesn't cause data to be archived.
     pub fn archived_before_ms(&self, view: &View, wall_ms: i64) -> Option<i64> {
         let local_ms = view.tenants.limit(self.local_retention?, None, &view.limits);
         let removal_ms = view.removal_clock(wall_ms).removal_ms();
@@ -88,10 +88,10 @@ impl KindSpec {
     }
 }
 
-/// A kind of Raft group: how its replicas are stored on a node.
+/// A kind of Raft group, which defines how its replicas are stored on a node.
 ///
-/// A node can hold two replicas of one group for a while, one that leaves and its successor. So everything that a kind
-/// stores must be keyed by the replica id.
+/// A node can hold two replicas of one group for a while: a leaving replica and its successor. So everything that a
+/// kind stores must be keyed by the replica id.
 pub trait GroupKind: Send + Sync + 'static {
     /// Returns the fixed properties of the kind.
     fn spec(&self) -> &KindSpec;
@@ -103,11 +103,12 @@ pub trait GroupKind: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Loads what a replica has stored; a new replica is empty. It may block. The cluster repairs the
-    /// [damage](super::storage_error) of groups that [are scrubbed](crate::meta::is_scrubbed).
+    /// Loads what a replica has stored. A new replica is empty. This method may block. If it fails because of
+    /// [damage](super::storage_error) in a group that [is scrubbed](crate::meta::is_scrubbed), the cluster repairs the
+    /// replica.
     fn open(&self, replica: LogKey) -> io::Result<Loaded>;
 
-    /// The replicas that have data on this node, even if only a part of it. It may block.
+    /// Returns the replicas that have data on this node, even if that data is incomplete. This method may block.
     fn stored_replicas(&self) -> io::Result<Vec<LogKey>>;
 
     /// Durably deletes the data of a replica that is closed and unused. The replica may have no data. Returns `false`
@@ -146,8 +147,8 @@ impl Loaded {
 
 /// The state that a kind keeps for an open replica.
 pub trait ReplicaState: Any + Send + Sync {
-    /// Makes the applied state durable, so that snapshots have it. Returns the index of the last durable entry, or `None` if
-    /// there was nothing to flush. An error ends the process.
+    /// Makes the applied state durable, so that snapshots include it. Returns the index of the last durable entry, or
+    /// `None` if there was nothing to flush. An error ends the process.
     fn flush(&self) -> BoxFuture<'_, io::Result<Option<u64>>>;
 
     /// Returns an approximate upper bound on the bytes that a flush would write now. Only kinds whose flushes can be
@@ -160,9 +161,9 @@ pub trait ReplicaState: Any + Send + Sync {
     /// `InUse` reports that its data is in use.
     fn close(&self) -> InUse;
 
-    /// Proposes the entries that the kind needs in the log apart from requests, such as limits. Returns whether any
-    /// entry was missing. The leader calls this every ten seconds, or every second if it has recently returned true or
-    /// the view has changed.
+    /// Proposes the entries that the kind needs in the log and that don't come from requests, such as changes of
+    /// limits. Returns whether any such entry was missing. The leader calls this every ten seconds, or every second if
+    /// the method has recently returned true or the view has changed.
     fn reconcile(&self) -> BoxFuture<'_, bool> {
         Box::pin(std::future::ready(false))
     }
@@ -173,8 +174,8 @@ pub trait ReplicaState: Any + Send + Sync {
         true
     }
 
-    /// Whether the log's time is so far ahead of this node's clock that the replica may hide data as expired. If that
-    /// clock is right, [`reconcile`](Self::reconcile) sets the time back.
+    /// Whether the time recorded in the log is so far ahead of this node's clock that the replica may hide data as
+    /// expired. If this node's clock is right, [`reconcile`](Self::reconcile) sets the log's time back.
     fn is_ahead_of_clock(&self) -> bool {
         false
     }
@@ -222,12 +223,13 @@ pub struct Usage {
     pub active_series: u64,
 }
 
-/// Says whether anything still reads or writes the data of a closed replica: a query, a flush, a snapshot.
+/// Reports whether anything, such as a query, a flush or a snapshot, still reads or writes the data of a closed
+/// replica.
 pub struct InUse(Box<dyn Fn() -> bool + Send + Sync>);
 
 impl InUse {
-    /// Considers the data in use while `is_used` returns true. The closure must not hold the [`Group`], which holds the
-    /// state machine.
+    /// Considers the data in use while `is_used` returns true. The closure must not hold the [`Group`], because the
+    /// group itself holds the state machine, so the data would stay in use.
     pub fn new(is_used: impl Fn() -> bool + Send + Sync + 'static) -> InUse {
         InUse(Box::new(is_used))
     }

@@ -15,7 +15,8 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// The wait for a replica that is unlikely to catch up. A query may read its shards one after the other, so it can't
 /// wait `TIMEOUT` for each.
 const SHORT_TIMEOUT: Duration = Duration::from_millis(10);
-/// How long waits stay short after a timeout. What holds one replica back usually holds back all replicas of the node.
+/// How long waits stay short after a timeout. This applies to all replicas of the node, because whatever delays one
+/// replica usually delays the others too.
 const SHORT_FOR: Duration = Duration::from_secs(5);
 
 /// Remembers when a replica of this node last failed to catch up.
@@ -51,9 +52,9 @@ impl LaggingReplicas {
     }
 
     /// Returns how long to wait for a replica. If the replica `is_cut_off` from its group, it gets no entries, so the
-    /// wait is short. After a recent timeout, the wait is that short time plus one `round_trip`. The round trip is
-    /// added because reading from another replica would cost one too, and because a replica normally lags one round
-    /// trip behind a distant leader.
+    /// wait is `SHORT_TIMEOUT`. After a recent timeout, the wait is `SHORT_TIMEOUT` plus one `round_trip`, which is
+    /// capped at half of `TIMEOUT`. The round trip is added because reading from another replica would cost one too,
+    /// and because a replica normally lags one round trip behind a distant leader.
     fn timeout(&self, is_cut_off: bool, round_trip: impl FnOnce() -> Duration) -> Duration {
         let has_failed = self.0.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
         if is_cut_off {
@@ -65,8 +66,8 @@ impl LaggingReplicas {
         }
     }
 
-    /// Records that a replica has not caught up within `timeout`. A short timeout is ignored, because it proves nothing
-    /// and would keep the waits short forever.
+    /// Records that a replica has not caught up within `timeout`. A timeout shorter than `TIMEOUT` is ignored, because
+    /// it proves nothing, and counting it would keep the waits short forever.
     fn timed_out(&self, timeout: Duration) {
         if timeout == TIMEOUT {
             *self.0.lock() = Some(Instant::now());

@@ -51,7 +51,7 @@ pub struct Leaders {
 }
 
 impl Leaders {
-    /// Tracks the leaders of all groups. `policy` chooses which node is asked if none is known.
+    /// Tracks the leaders of all groups. `policy` chooses which node is asked if no leader is known.
     pub fn new(
         replicas: Arc<Replicas>,
         view: Arc<CurrentView>,
@@ -84,8 +84,8 @@ impl Leaders {
         lost_tries: u32,
         try_at: impl Fn(Leader) -> F,
     ) -> Result<T, ApiError> {
-        // Fail at once only if a shortage of memory or disk space explains the stall. Any other stall may be due to a
-        // slow disk, and may be over already.
+        // A group is *stalled* if its leader has a majority but commits nothing. Fail at once only if a shortage of
+        // memory or disk space explains the stall. Any other stall may be due to a slow disk, and may be over already.
         let is_stalled = self.stalled_leader(group).is_some();
         if is_stalled && let Some(error) = self.gate.room().stall(group) {
             return Err(error);
@@ -181,7 +181,7 @@ impl Leaders {
         let holds = |node: &u64| *node != own && info.serving().any(|held| held.node == *node);
         let mut balancer = self.balancer.lock();
         balancer.set_targets(view.nodes.values().map(|n| (n.id, n.weight)));
-        // A draining or unresponsive node is asked only while no other works.
+        // A draining or unresponsive node is asked only if no other node works.
         let is_active = |node: &u64| {
             holds(node)
                 && view.members.state(*node) == NodeState::Active
@@ -207,7 +207,7 @@ impl Leaders {
         }
     }
 
-    /// The leading node of a group, when the local replica or an earlier response names it.
+    /// Returns the node that leads a group, if the local replica or an earlier response names it.
     pub fn node(&self, group: GroupId) -> Option<u64> {
         self.local_knowledge(group).or_else(|| self.hinted(group))
     }
@@ -234,7 +234,8 @@ impl Leaders {
         (still_leads && !mutant!("stalled_leader_counts_as_working")).then_some(stalled)
     }
 
-    /// The error for requests to a group whose leader commits nothing (FUL-2).
+    /// Returns the error for requests to a group whose leader commits nothing, or `None` if the group isn't stalled
+    /// (FUL-2).
     fn stall(&self, group: GroupId) -> Option<ApiError> {
         let leader = self.stalled_leader(group)?;
         let unexplained = || {
@@ -249,8 +250,8 @@ impl Leaders {
     }
 
     /// Whether a write would fail even though the group returns read indexes. That can happen in two ways. A firewall
-    /// may refuse the connection for writes while the connection for reads stays open. Or this node's own request for a
-    /// read index may confirm the leadership of a leader whose entries reach no follower.
+    /// may refuse the connection for writes while the connection for reads stays open. Or the leader's entries may
+    /// reach no follower, while this node's request for a read index is enough to confirm its leadership.
     pub(super) fn fails_writes(&self, group: GroupId) -> bool {
         let is_unusable = self.node(group).is_some_and(|node| !self.peers.is_usable(node));
         is_unusable || self.lost(group).is_some() || self.stalled_leader(group).is_some()
@@ -280,8 +281,9 @@ impl Leaders {
         ApiError::new(ErrorCode::NoLeader, what)
     }
 
-    /// Returns the error with which requests give up. There is such an error if the group is stalled, or if it is
-    /// [lost](Leaders::lost) and no relay is expected to restore the contact.
+    /// Returns the error with which requests to the group should give up, or `None` if they should keep trying. They
+    /// give up if the group is stalled, or if its quorum is [lost](Leaders::lost) and no relay is expected to restore
+    /// the contact.
     pub(super) fn no_quorum(&self, group: GroupId) -> Option<ApiError> {
         if let Some(error) = self.stall(group) {
             return Some(error);
@@ -320,12 +322,12 @@ impl Leaders {
         };
     }
 
-    /// Waits until this node knows of a leader of `group` other than `node`. A leader that is cut off answers nothing,
-    /// but its followers elect a successor long before a request times out. If no local replica is in touch with the
-    /// group, the wait also ends when `node` becomes unresponsive.
+    /// Waits until this node knows of a leader of `group` other than `node`. This is useful because a leader that is
+    /// cut off answers nothing, and its followers elect a successor long before a request times out. If no local
+    /// replica is in touch with the group (see `in_touch`), the wait also ends when `node` becomes unresponsive.
     ///
-    /// Returns the successor only if no local replica is in touch with the group, because the next attempt would then
-    /// have to guess the leader.
+    /// Returns the successor only if no local replica is in touch with the group, because the next attempt would
+    /// otherwise have to guess the leader in that case.
     async fn moved_from(&self, group: GroupId, node: u64) -> Option<u64> {
         let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {
@@ -343,8 +345,8 @@ impl Leaders {
         }
     }
 
-    /// Returns the local replica if it belongs to a working quorum and its disk works. The knowledge of any other
-    /// replica may be stale.
+    /// Returns the local replica if it is *in touch* with its group: it belongs to a working quorum, and its disk
+    /// works. Otherwise its knowledge of the leader may be stale.
     fn in_touch(&self, group: GroupId) -> Option<Arc<Replica>> {
         let replica = self.replicas.get(group)?;
         (!self.gate.log_stalled() && replica.group().quorum_lost().is_none()).then_some(replica)
@@ -464,7 +466,7 @@ mod tests {
         for attempt in 0..2 {
             leaders.guessed(&guess(&leaders, attempt).unwrap(), false);
         }
-        // The failed nodes may be due for a probe.
+        // Allow up to three guesses, because the balancer may first pick the failed nodes to probe them.
         assert!((0..3).any(|attempt| guess(&leaders, attempt).unwrap().target == 1));
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A full node refuses entries, so it can't see that an entry would free space. If the node is only a little behind,
 //! its leader keeps the entries in the log and doesn't offer a snapshot either. So the node asks how large the leader's
-//! replica is.
+//! replica is, and accepts entries again if that replica is much smaller than its own.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Replicas with the same data differ in size, because they compact at different times. That difference is less than
 /// `1 / BYTES_PER_DIFFERING_BYTE` of their size.
 const BYTES_PER_DIFFERING_BYTE: u64 = 4;
-/// The smallest difference in size that justifies using a part of the disk reserve.
+/// The smallest difference in size that justifies using a part of the disk reserve to accept the missed entries.
 const MIN_REMOVED_BYTES: u64 = 1 << 20;
 
 /// A replica on this node whose group is led by another node.

@@ -27,10 +27,11 @@ use crate::exchange::Exchanges;
 use crate::leader_call::retry;
 use crate::peers::{Peers, Purpose, response_within};
 
-/// How long a replica that is behind asks its leader for the entries that the leader is holding back.
+/// How long a replica that is behind a read index keeps asking for the entries that its leader delays, as a leader does
+/// for a spare.
 const HURRY_FOR: Duration = Duration::from_millis(20);
-/// The number of attempts for a group that has lost its quorum as far as this node knows. There are several, because
-/// other nodes may still reach a majority of it.
+/// The number of attempts for a group that has lost its quorum as far as this node knows. There are several attempts,
+/// because other nodes may still reach a majority of the group.
 const LOST_ATTEMPTS: u32 = 3;
 /// How long to look for the leader of a group that has no replica on this node. Without a local replica, the node can't
 /// tell that the quorum is lost, so it gives up after this time.
@@ -38,8 +39,8 @@ const LEADER_WITHIN: Duration = Duration::from_secs(3);
 /// The timeout of a single call to a leader. The call is then retried, because leadership may have moved.
 const CALL_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// The timeout for a witness: a node that is asked only which leaders its replicas follow. Its answer can confirm this
-/// node's leadership, which saves a round of heartbeats.
+/// The timeout for a node that serves only as a *witness*. A witness is asked which leaders its replicas follow. Its
+/// answer can confirm this node's leadership, which saves a round of heartbeats.
 const WITNESS_WITHIN: Duration = Duration::from_millis(20);
 
 /// The maximum number of requests that wait to be sent on the stream to a peer, and that the peer serves concurrently.
@@ -80,8 +81,8 @@ impl ReadIndexes {
         }
     }
 
-    /// Fails while another cluster looks for this node. The other cluster may be the one with the data, and clients
-    /// could mistake an empty result from this cluster for the true answer.
+    /// Fails while another cluster claims this node as its member. The other cluster may be the one with the data, and
+    /// clients could mistake an empty result from this cluster for the true answer.
     pub fn check_only_cluster(&self) -> Result<(), ApiError> {
         let why = self.leaders.gate.second_cluster();
         why.map_or(Ok(()), |why| Err(ApiError::new(ErrorCode::Starting, why)))
@@ -121,8 +122,8 @@ impl ReadIndexes {
         Ok(found)
     }
 
-    /// Makes all local replicas that are behind their read index ask for their entries now, because a query waits for
-    /// its groups one after another.
+    /// Makes all local replicas that are behind their read index ask for their entries now, in parallel. Otherwise the
+    /// delays would add up, because a query waits for its groups one after another.
     fn hurry(&self, found: &BTreeMap<u32, u64>) {
         for (&group, &index) in found {
             if let Some(replica) = self.replicas.get(group)
@@ -162,8 +163,8 @@ impl ReadIndexes {
         }
         let led_here = by_node.remove(&self.peers.own()).unwrap_or_default();
         let mut calls = by_node;
-        // A node that is asked anyway also serves as the witness. For each group that this node leads, the witness says
-        // which leader its own replica follows.
+        // If possible, a node that is asked for read indexes anyway also serves as the witness. For each group that
+        // this node leads, the witness says which leader its own replica follows.
         let witness = calls.keys().next().copied();
         let witness = witness.filter(|_| !led_here.is_empty()).or_else(|| {
             let mut others = self.peers.others().into_iter();
@@ -178,7 +179,8 @@ impl ReadIndexes {
             } else {
                 Vec::new()
             };
-            // A node that is only a witness gets a short timeout, because the leaders can ask all their voters instead.
+            // A node that is only a witness gets a short timeout, because this node can confirm its leadership with a
+            // round of heartbeats instead.
             let timeout = if groups.is_empty() {
                 timeout.min(WITNESS_WITHIN)
             } else {
@@ -219,7 +221,8 @@ impl ReadIndexes {
                 found.insert(group.group, group.index);
                 continue;
             }
-            // `None` removes a hint that turned out to be wrong.
+            // Update the leader hint. If the response names no leader, this removes the hint, which has turned out to
+            // be wrong.
             self.leaders.hint(group.group, group.leader_node);
             let code = match ErrorCode::from_name(&group.code).unwrap_or(ErrorCode::Internal) {
                 // Treat this as a missing leader, so that it is retried. The other voters may have replaced that leader
@@ -232,7 +235,7 @@ impl ReadIndexes {
         (found, failure)
     }
 
-    /// Whether a witness could respond in time.
+    /// Whether `node` is near enough to respond in time as a witness.
     fn is_near(&self, node: u64) -> bool {
         self.peers
             .round_trip(node)
@@ -400,7 +403,8 @@ fn read_index_error(error: &ReadError) -> ApiError {
     let code = match error {
         ReadError::NotLeader { .. } | ReadError::Stalled => ErrorCode::NotLeader,
         ReadError::QuorumLost(_) => return ApiError::no_quorum(error),
-        // No majority responded in the time of one call; the next call may succeed.
+        // No majority responded within the timeout of one call. This is reported as a timeout, because the next call
+        // may succeed.
         ReadError::NoQuorum(_) => ErrorCode::Timeout,
         ReadError::Unreachable(_) | ReadError::Stopped(_) => ErrorCode::NoLeader,
     };
