@@ -1,5 +1,5 @@
-//! Conditions under which a node must not lead or take writes: a disk that hangs, a clock
-//! that is off, a lack of [room](crate::room), a cluster that it has bootstrapped by mistake.
+//! Detects the conditions under which a node must not lead or accept writes: its disk hangs, its clock is wrong, it
+//! lacks [room](crate::room), or it has bootstrapped a second cluster by mistake.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -66,7 +66,8 @@ impl Gate {
         self.stamp().is_ok() && !self.room.is_exhausted()
     }
 
-    /// Acts as one round of [`probe_peers`] in which all clocks agree. This is for tests whose nodes share a clock.
+    /// Has the effect of one round of [`probe_peers`] in which all clocks agree. This is for tests whose nodes share a
+    /// clock.
     pub fn assume_clocks_agree(&self) {
         let all = Comparison {
             nodes: 1,
@@ -107,11 +108,11 @@ impl Gate {
         }
     }
 
-    /// Returns the message for the operator while this node refuses requests because its cluster was probably
-    /// bootstrapped by mistake, although an earlier cluster exists. Returns `None` otherwise.
+    /// Returns a message for the operator if this node refuses requests because it has probably bootstrapped a second
+    /// cluster by mistake. Returns `None` otherwise.
     pub fn second_cluster(&self) -> Option<String> {
-        // The lock is created only once another cluster has appeared, so that writes on other nodes don't have to take
-        // it.
+        // The mutex is created only when a second cluster is detected, so that writes on a healthy node don't have to
+        // lock it.
         self.second_cluster.get()?.lock().clone()
     }
 
@@ -213,7 +214,7 @@ async fn keep_probing(
     let mut last_batches = 0;
     loop {
         gate.follow_claim(&peers, incarnations.yield_file(&identity.member_of()));
-        // The probes tell the peers whether this node is fit, and what it is short of.
+        // The probes report to the peers whether this node is fit to lead, and which resource it is short of.
         let is_fit = gate.is_fit();
         let shortage = gate.room.own_shortage();
         peers.set_fit(is_fit);
@@ -253,7 +254,8 @@ async fn keep_probing(
             }
         }
         let called = async { tokio::join!(peers.unadmitted_call(), tokio::time::sleep(MIN_PAUSE)) };
-        // A node whose log doesn't grow has little to compare, so it skips every second probe.
+        // An idle node, whose log doesn't grow, has little to compare. So it skips every second probe, provided that it
+        // is healthy and all peers are responding.
         let was_idle = std::mem::replace(&mut last_batches, batches) == batches;
         let next = async {
             next_tick(CHECK_INTERVAL).await;
@@ -273,8 +275,8 @@ async fn keep_probing(
     }
 }
 
-/// Returns the nodes whose clocks count, which are the meta group's voters. If all nodes counted, new nodes that are
-/// down or nodes that are lost for good could keep a working majority from taking writes.
+/// Returns the nodes whose clocks are compared with this node's clock: the meta group's voters. If all nodes counted,
+/// new nodes that are down or nodes that are lost for good could keep a working majority from taking writes.
 fn clocks_that_count(peers: &Peers) -> Vec<u64> {
     if mutant!("dead_nodes_count_for_clock") {
         return peers.nodes().iter().map(|node| node.id).collect();
@@ -300,7 +302,8 @@ fn compare_clocks(voters: &[u64], ahead_ms: &BTreeMap<u64, i64>) -> (Comparison,
     (found, median(&mut ahead_ms))
 }
 
-/// Returns the median. With an even count, it returns the one of the middle two that is closer to zero.
+/// Returns the median, or 0 for an empty slice. Of the two middle values of an even count, the one closer to zero is
+/// chosen.
 fn median(ahead_ms: &mut [i64]) -> i64 {
     ahead_ms.sort_unstable();
     let middle = ahead_ms.len().saturating_sub(1) / 2;

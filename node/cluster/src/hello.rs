@@ -30,7 +30,7 @@ pub async fn announce_shutdown(peers: &Arc<Peers>) {
     futures_util::future::join_all(calls).await;
 }
 
-/// Asks one peer who it is.
+/// Sends `Hello` to one peer, and records in `peers` what the response says, or that the call failed.
 pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Status> {
     // `dial` skips the check of the peer's release. So a node that is too old for all other calls still gets `Hello`,
     // and its upgrade is noticed.
@@ -86,8 +86,8 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     peers.note_release(node, &reply.version, reply.highest_level.max(level::FIRST));
     peers.note_authority(node, reply.has_authority);
     if is_of_cluster {
-        // The report is noted before the response, because it says how much of the response's time was due to the
-        // peer's CPUs.
+        // The connectivity report is recorded before the response time, because the report says how much of that time
+        // was due to the peer's CPUs.
         peers.note_report(node, reply.connectivity.as_ref());
         peers.note_response(node, began);
         peers.note_led(node, reply.led.clone());
@@ -97,8 +97,8 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
         for address in &reply.addresses {
             peers.note_relayed_address(address);
         }
-        // Only an admitted peer's member list is adopted. The list of another peer may be from a history that the
-        // cluster has lost.
+        // Only an admitted peer's member list is adopted. A peer that isn't admitted may have a list from a history
+        // that the cluster has lost.
         if peers.is_admitted(node)
             && let Ok(member_list) = MemberList::decode(&reply.roster)
         {
@@ -108,7 +108,8 @@ pub async fn hello(peers: &Peers, node: u64) -> Result<HelloResponse, tonic::Sta
     Ok(reply)
 }
 
-/// Notes what the sender of a `Hello` says of itself. The transport has verified that it is the node that `metadata` names.
+/// Records what the sender of a `Hello` reports about itself. The transport has verified that the sender is the node
+/// that `metadata` names.
 pub fn note_greeting(peers: &Peers, request: &HelloRequest, metadata: &MetadataMap) {
     peers.inbound().note_call();
     let node = metadata.get(NODE_ID_HEADER);

@@ -12,14 +12,14 @@ use super::framed;
 use super::instance::ClusterInstance;
 
 const IDENTITY_FILE: &str = "IDENTITY";
-/// The copy of the identity in the database's directory. It has another name, because RocksDB has a file `IDENTITY` of
-/// its own there.
+/// The copy of the identity in the database's directory. The copy isn't named `IDENTITY`, because RocksDB has a file of
+/// that name there.
 const COPY_FILE: &str = "db/NODE";
 const DATABASE: &str = "db";
 const LOCK_FILE: &str = "LOCK";
 const MAGIC: &[u8; 4] = b"QIDN";
-/// The format version of an identity without an origin. Such an identity keeps this version, because older releases can
-/// read it.
+/// The format version of an identity without an origin. Such an identity is still written in this version, so that
+/// older releases can read it.
 const WITHOUT_ORIGIN: u8 = 1;
 const WITH_ORIGIN: u8 = 2;
 /// The advice on how to bring back a node whose data is damaged, without losing data that only this node has.
@@ -130,7 +130,8 @@ pub struct Identity {
     pub origin: String,
     /// The id of the node, which comes from the configuration or was assigned when the node joined. It never changes.
     pub node_id: u64,
-    /// This node's replica of the meta group; absent between binding and the response to a join.
+    /// This node's replica of the meta group. It is `None` while a joining node has bound its directory but hasn't yet
+    /// received the response to its join request.
     pub meta_replica: Option<ReplicaId>,
     /// The meta group's replicas as pairs of node and replica id, at the time of the bootstrap or the join. They serve
     /// to find peers before the first meta entry is applied.
@@ -145,8 +146,9 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Reads what a data directory is bound to, from its identity file or else from the copy. This needs no lock, and
-    /// changes nothing. With a `configured_node` of 0, the directory may belong to any node.
+    /// Reads what a data directory is bound to, or returns `None` if it isn't bound. The copy of the identity is used
+    /// if the identity file is missing or empty. This function needs no lock, and changes nothing. With a
+    /// `configured_node` of 0, the directory may belong to any node.
     pub fn read(dir: &Path, configured_node: u64) -> Result<Option<Identity>, IdentityError> {
         // A damaged copy is ignored here. It is written again when the database is opened.
         let copy = read(dir, COPY_FILE)?.and_then(|bytes| decode(&bytes).ok());
@@ -177,7 +179,7 @@ impl Identity {
         Ok(Some(identity))
     }
 
-    /// Whether the directory belongs to this cluster instance.
+    /// Whether the directory belongs to the cluster instance with the given id and origin.
     pub fn is_of(&self, cluster_id: &str, origin: &str) -> bool {
         self.cluster_id == cluster_id && self.origin == origin
     }

@@ -8,9 +8,9 @@ use std::fmt;
 use quorate_fault::mutant;
 use quorate_proto::internal::HelloResponse;
 
-/// For this long after its bootstrap, a cluster may have been created by accident. So it may have to *yield*, which
-/// means to stop serving in favour of an earlier cluster. After this time, a node with an old disk must not be able to
-/// stop the cluster.
+/// How long after its bootstrap a cluster is suspected of having been created by accident. During this time it may have
+/// to *yield*, which means to stop serving in favour of an earlier cluster. After this time, a node with an old disk
+/// must not be able to stop the cluster.
 const YOUNG_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A cluster since its bootstrap, its restore or its last recovery.
@@ -51,7 +51,9 @@ impl ClusterInstance {
     }
 
     /// Whether this cluster has to stop serving while a member of `other` looks for its nodes. That is the case if this
-    /// cluster began empty, began later than `other`, and either is less than a day old or has yielded before.
+    /// cluster began empty, began later than `other`, and either is less than a day old or has yielded before. An
+    /// `other` whose origin has no time counts as earlier. Instances that differ only by recoveries never yield to each
+    /// other.
     pub fn yields_to(&self, other: &ClusterInstance, has_yielded: bool, now_ms: i64) -> bool {
         let Some(began_ms) = self
             .began_empty_ms()
@@ -64,8 +66,9 @@ impl ClusterInstance {
             && !self.differs_by_recovery(other)
     }
 
-    /// Returns when the cluster was bootstrapped, or `None` if it didn't begin empty. It also returns `None` after a
-    /// recovery, because an operator has then chosen this cluster. A recovery shows as a suffix of the origin.
+    /// Returns when the cluster was bootstrapped, or `None` if it didn't begin empty or its origin has no time. It also
+    /// returns `None` after a recovery, because an operator has then chosen this cluster. A recovery shows as a suffix
+    /// of the origin.
     pub(crate) fn began_empty_ms(&self) -> Option<i64> {
         self.origin.split_once('-')?.1.parse().ok()
     }

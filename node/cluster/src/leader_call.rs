@@ -1,7 +1,8 @@
-//! The one way in which requests find a group's leader: which nodes are asked, which errors are retried, and when.
+//! Sends requests to a group's leader. For all callers, this module decides which nodes are asked, which errors are
+//! retried, and when.
 //!
-//! Callers differ only in their [`Directory`]. A broken link needs nothing here, because the connection to its peer goes
-//! through a [relay](crate::link_monitor).
+//! Callers differ only in their [`Directory`]. A broken link needs no handling here, because the connection to its peer
+//! goes through a [relay](crate::link_monitor).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,8 +12,8 @@ use quorate_backoff::Backoff;
 use quorate_proto::ErrorCode;
 use tokio::time::Instant;
 
-/// The pauses between two attempts. They have no jitter, which keeps simulations repeatable. Jitter isn't needed,
-/// because a new leader gets only the requests that it would have received anyway.
+/// The backoff between two attempts. It has no jitter, which keeps simulations repeatable. Jitter isn't needed, because
+/// a new leader gets only the requests that it would have received anyway.
 const PAUSES: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
 /// How long a request is retried while the leader refuses writes. Such a leader hands its leadership over within this
 /// time.
@@ -37,7 +38,8 @@ impl From<ApiError> for CallError {
 }
 
 impl CallError {
-    /// The error that a peer has sent, by the name of its `code`.
+    /// Builds the error from a peer's response. `code` is the name of an error code, and an unknown name counts as
+    /// `Internal`.
     pub fn from_peer(code: &str, message: String, leader: Option<u64>) -> CallError {
         let error = ApiError::new(ErrorCode::from_name(code).unwrap_or(ErrorCode::Internal), message);
         CallError { error, leader }
@@ -56,7 +58,7 @@ pub(crate) trait Directory: Sync {
         None
     }
 
-    /// Whether another node may succeed where one has failed with `code`.
+    /// Whether the next candidate should be asked after a node has failed with `code`.
     fn passes_on(&self, code: ErrorCode) -> bool {
         // `NoQuorum` is included, because a leader that is cut off doesn't know yet that it has been replaced.
         is_transient(code, Duration::ZERO) || code == ErrorCode::NoQuorum
@@ -83,7 +85,8 @@ async fn call_in_turn<T, F: Future<Output = Result<T, CallError>>>(
 ) -> Result<T, ApiError> {
     let mut nodes = VecDeque::from(directory.candidates(attempt)?);
     let mut redirects = 0;
-    // The first candidate, and a node that a response names, are assumed to be the leader. The others are guesses.
+    // The first candidate, and a node that a response names, are assumed to be the leader. The other candidates are
+    // guesses, so after any retryable error from one of them the next candidate is asked.
     let mut last = None;
     let mut is_guess = false;
     while let Some(node) = nodes.pop_front() {
@@ -107,8 +110,8 @@ async fn call_in_turn<T, F: Future<Output = Result<T, CallError>>>(
     Err(last.unwrap_or_else(|| ApiError::new(ErrorCode::NoLeader, "no other node is known")))
 }
 
-/// Repeats `attempt` while its errors are transient, until the deadline. `hopeless` gets the number and the error of
-/// each attempt, and may end the retries sooner.
+/// Repeats `attempt` while its errors are transient, until the deadline. `hopeless` is called with the number and the
+/// error of each attempt that would be retried. If it returns an error, the retries end with that error.
 pub(crate) async fn retry<T, F: Future<Output = Result<T, ApiError>>>(
     deadline: Instant,
     attempt: impl Fn(u32) -> F,
@@ -162,8 +165,8 @@ mod tests {
         }
     }
 
-    /// Calls nodes 1, 2 and 3 for the duration `within`. Returns which node was asked at which millisecond, and the
-    /// outcome.
+    /// Calls `call_leader` with the candidates 1, 2 and 3 and the timeout `within`. Returns which node was asked at
+    /// which millisecond, and the outcome.
     async fn call(
         within: Duration,
         respond: impl Fn(u64) -> Result<(), (ErrorCode, Option<u64>)>,

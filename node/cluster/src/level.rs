@@ -18,7 +18,7 @@
 
 /// The formats of the first release.
 pub const FIRST: u32 = 1;
-/// From here on, a meta command can carry the record of who asked for it.
+/// From here on, a meta command can carry an audit record, which says who asked for it.
 pub const RECORDED: u32 = 4;
 /// The oldest level at which this version can take part in a cluster.
 pub const LOWEST: u32 = FIRST;
@@ -36,7 +36,7 @@ pub const DOCUMENTS: u32 = 5;
 pub const JOURNAL: u32 = 5;
 /// From here on, a change of the rules group may take several entries.
 pub const STAGED_CHANGES: u32 = 6;
-/// A cluster gets an origin if all its initial nodes know this level.
+/// A new cluster gets an origin if all its initial nodes support this level.
 pub const ORIGIN: u32 = 6;
 /// From here on, stored files may have keys, and forms of YAML, that earlier releases refuse.
 pub const NEWER_FILES: u32 = 6;

@@ -1,7 +1,7 @@
-//! Decides when links are [checked](check_link), and makes the connections for that.
+//! Decides when links are [checked](check_link), and opens the connections that the checks use.
 //!
-//! `Hello` measures the links that work, over open connections. This task tries new connections when a probe or a dial has
-//! failed. It also measures what a busy CPU adds to a probe.
+//! `Hello` measures the links that work, over open connections. This task tries new connections when a probe or a dial
+//! has failed. It also measures how much a busy CPU delays a probe.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -54,8 +54,8 @@ async fn check_suspects(peers: &Peers, uses_relays: bool) {
             Some(node) = checks.next() => {
                 checked.remove(&node);
                 peers.suspects().clear(node);
-                // Former links are forgotten here and not when a node is removed, because its last probes end after the
-                // removal.
+                // The links to removed nodes are forgotten here and not at the time of the removal, because the last
+                // probes of a node end after its removal.
                 peers.forget_former_links();
             }
         }
@@ -125,7 +125,8 @@ pub enum PingError {
     /// Another node has responded.
     #[error("node {0} responds at its address")]
     OtherNode(u64),
-    /// A server has responded, but lacks the ping method, which the peer is known to have.
+    /// A server has responded that it lacks the ping method. The peer is known to have that method, so the server is
+    /// another program.
     #[error("another program responds at its address")]
     OtherProgram,
     /// Nothing has responded in time.

@@ -1,5 +1,6 @@
-//! Streams to peers, each shared by many callers that wait for responses. A stream is opened at first use and again after
-//! a failure, and all waiters are notified at once when it breaks.
+//! Streams to peers, each shared by many callers that wait for responses. In this module, such a stream is called a
+//! *link*. A stream is opened at first use and reopened after a failure. When it breaks, all waiters are notified at
+//! once.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,7 +24,8 @@ pub struct Links<S, W> {
     links: Mutex<HashMap<u64, Arc<Link<S, W>>>>,
 }
 
-/// A stream to a peer. `S` is the sender for outgoing messages, and `W` is a waiter for what comes back.
+/// A stream to a peer. `S` is the sender for outgoing messages, and `W` is a *waiter*, which receives the responses for
+/// one caller.
 pub struct Link<S, W> {
     pub(super) out: S,
     /// The waiters by number, or the reason why the stream broke.
@@ -134,7 +136,7 @@ impl<S, W> Link<S, W> {
     }
 }
 
-/// Fails if a stream to a peer doesn't open soon.
+/// Awaits the opening of a stream to a peer, and fails if it takes longer than `OPEN_TIMEOUT`.
 pub(super) async fn opened_soon<T>(opening: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
     let late = |_| Err(Status::unavailable(format!("no answer within {OPEN_TIMEOUT:?}")));
     let opened = tokio::time::timeout(OPEN_TIMEOUT, opening).await;

@@ -1,7 +1,8 @@
 //! The members of a cluster, as far as a node needs them to reach the meta group.
 //!
-//! The meta state decides who is a member, but a node can't get that state without knowing whom to talk to. So it keeps
-//! this excerpt in the file `MEMBERS`, and peers pass a newer one on with `Hello`.
+//! The meta state decides who is a member, but a node can't get that state without knowing whom to talk to. So each
+//! node keeps this excerpt of the state in the file `MEMBERS`. A peer that has a newer list sends it in its response to
+//! `Hello`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,8 +33,8 @@ pub struct MemberList {
 }
 
 impl MemberList {
-    /// Returns the member list of a meta state. Returns `None` below [`level::MEMBERS`], because the members never
-    /// change at those levels.
+    /// Returns the member list of a meta state. Returns `None` if the state has no meta group, and below
+    /// [`level::MEMBERS`], because the members never change at those levels.
     pub fn of(index: u64, cluster: &Cluster) -> Option<MemberList> {
         let meta = cluster.groups.get(&META_GROUP)?;
         (cluster.level >= level::MEMBERS).then(|| MemberList {

@@ -15,9 +15,10 @@ use crate::allocator::{limit_kept_memory, trim};
 
 /// How often the resident memory is read. Each check only reads one small file in /proc.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// The interval while at least [`AMPLE_BYTES`] of the budget are left.
+/// The interval between checks while at least [`AMPLE_BYTES`] of the budget are left.
 const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The free budget from which checks may be rarer. A node allocates less than this within [`AMPLE_CHECK_INTERVAL`].
+/// The amount of unused budget above which the memory is checked less often. A node allocates less than this within
+/// [`AMPLE_CHECK_INTERVAL`].
 const AMPLE_BYTES: u64 = 2 << 30;
 /// The percentage of the budget below which writes are accepted again. It is below 100 so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
@@ -25,12 +26,12 @@ const RESUME_PERCENT: u64 = 90;
 /// This amount plus the memory of queries is still less than twice the budget, so it fits in the machine's memory: the
 /// default budget is half of that memory.
 const EXHAUSTED_PERCENT: u64 = 125;
-/// From this share of the budget on, shards are flushed early.
+/// The percentage of the budget at or above which shards are flushed early.
 const RELIEVE_PERCENT: u64 = 80;
 /// The shortest time between two trims, which return freed memory to the kernel. Each one walks over the whole heap.
 const TRIM_PAUSE: Duration = Duration::from_secs(5);
-/// Memory is trimmed this often in any case. A flush frees a shard's unflushed samples without growing the process, so
-/// it triggers no trim itself.
+/// The interval of periodic trims, unless `TRIM_INTERVAL_FACTOR` requires a longer one. Periodic trims are needed
+/// because a flush frees a shard's unflushed samples without growing the process, and so triggers no trim itself.
 const TRIM_INTERVAL: Duration = Duration::from_secs(30);
 /// The minimum ratio between the pause after a periodic trim and the duration of that trim. The pause is long because
 /// allocations wait while a trim runs.
@@ -46,10 +47,11 @@ const WORTH_A_TRIM_BYTES: u64 = 32 << 20;
 /// The largest ratio between the memory that queries really use and the memory that they account for. The difference is
 /// due to hash tables and spare capacity.
 const QUERY_OVERHEAD: u64 = 2;
-/// Lists of rules and alerts count as query memory only up to `1 / BUDGET_PER_LIST_BYTE` of the budget. That is as much
-/// as queries may use on top of the budget.
+/// The responses that list rules or alerts count as query memory only up to `1 / BUDGET_PER_LIST_BYTE` of the budget.
+/// That is as much as queries may use on top of the budget.
 const BUDGET_PER_LIST_BYTE: u64 = 2;
-/// How long a list counts as query memory. By then it is serialised, and its memory is returned to the kernel.
+/// How long a list of rules or alerts counts as query memory. By then the list is serialised, and its memory is
+/// returned to the kernel.
 const LIST_LIFETIME: Duration = Duration::from_secs(2 * TRIM_PAUSE.as_secs());
 /// Up to `1 / BUDGET_PER_KEPT_BYTE` of the budget may stay as free memory at the end of a thread's heap. The amount is
 /// clamped to [`KEPT_BYTES`].
@@ -78,7 +80,7 @@ pub struct MemoryBudget {
     lists: Mutex<RecentLists>,
 }
 
-/// The most memory that lists of rules and alerts have taken lately.
+/// The peak memory that recent listings of rules and alerts have used.
 #[derive(Debug, Clone, Copy)]
 struct RecentLists {
     bytes: u64,
@@ -96,7 +98,8 @@ impl RecentLists {
 }
 
 impl MemoryBudget {
-    /// A budget of `bytes`. 0 means half of the memory of the machine or of the control group.
+    /// Creates a budget of `bytes`. 0 means half of the memory of the machine or of the control group, but at least
+    /// `MIN_BYTES`.
     pub fn new(bytes: u64) -> Arc<MemoryBudget> {
         let budget = match bytes {
             0 => (available() / 2).max(MIN_BYTES),
@@ -158,7 +161,8 @@ impl MemoryBudget {
         }
     }
 
-    /// Returns the resident memory, minus the memory that queries may be using.
+    /// Returns the resident memory, minus the memory that queries, the query cache and lists of rules or alerts may be
+    /// using.
     fn resident_without_queries(&self) -> u64 {
         let queries = self
             .queries_peak
@@ -192,7 +196,7 @@ impl MemoryBudget {
         trim();
     }
 
-    /// Whether the node has no room for writes.
+    /// Whether the node refuses writes because it has exceeded its memory budget.
     pub fn sheds(&self) -> bool {
         self.shedding.load(Ordering::Relaxed)
     }

@@ -22,7 +22,8 @@ use crate::view::View;
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A replica on this node that takes part in its group. It can't be erased while somebody holds it.
+/// A replica on this node that takes part in its group. The replica's data can't be erased while a reference to it
+/// exists.
 pub struct Replica {
     spec: KindSpec,
     group: Group,
@@ -95,8 +96,8 @@ impl Replica {
     }
 
     /// Whether requests go to this replica (MOV-3). A joining replica or a learner gets no requests, except in the meta
-    /// group, where the replica represents its node. A leader serves even before this node's view says that it was
-    /// promoted.
+    /// group, where the replica represents its node. A leader serves even before this node's view of the placement says
+    /// that it was promoted.
     pub fn serves(&self) -> bool {
         self.is_placed.load(Ordering::Relaxed)
             || self.id() == META_GROUP
@@ -112,7 +113,7 @@ impl Replica {
         self.serves() && (!is_learner || mutant!("joining_replica_answers"))
     }
 
-    /// Updates the replica's role from a new view.
+    /// Updates `is_placed` from the placement in a new view.
     pub(super) fn follow(&self, view: &View) {
         let is_named = |info: &GroupInfo| info.serving().any(|held| held.replica == self.replica());
         let is_placed = view.groups.get(&self.id()).is_some_and(is_named);
@@ -149,7 +150,8 @@ impl Replica {
         Ok(())
     }
 
-    /// Waits until this replica learns of a new leader other than `than`. Never returns if the group is closed first.
+    /// Waits until this replica learns of a new leader that isn't the replica `than`. Never returns if the group is
+    /// closed first.
     pub(super) async fn led_by_another(&self, than: ReplicaId) {
         let mut status = self.status.clone();
         let known = self.leader();
@@ -177,8 +179,8 @@ impl Replica {
         self.room.disk().claim(self.flush_bytes())
     }
 
-    /// Makes the applied state durable and purges the log behind it, if the disk has space for that. A failure of the disk ends
-    /// the process.
+    /// Makes the applied state durable, and purges the flushed entries from the log. Fails if the disk has no space for
+    /// the flush. An I/O error ends the process.
     pub async fn flush(&self) -> Result<(), NoSpaceToFlush> {
         let _claim = self.claim_flush()?;
         purge_after_flush(&self.group, self.state.flush().await).await;

@@ -16,13 +16,13 @@ use crate::view::View;
 
 /// The open replicas of this node, of all kinds.
 ///
-/// Not every one of them [serves](Replica::serves). A group can have two open replicas for a while: one that has left
-/// the placement, and a new one.
+/// Not every open replica [serves](Replica::serves) requests. A group can have two open replicas for a while: one that
+/// has left the placement, and a new one.
 #[derive(Default)]
 pub struct Replicas {
     kinds: Vec<Arc<dyn GroupKind>>,
     open: RwLock<BTreeMap<(GroupId, ReplicaId), Arc<Replica>>>,
-    /// The replicas that can't be opened, with their damage.
+    /// The replicas that can't be opened, each with a description of its damage.
     unopened: RwLock<BTreeMap<LogKey, String>>,
     changes: watch::Sender<()>,
     erased: AtomicU64,
@@ -95,7 +95,8 @@ impl Replicas {
         self.kind(group).is_some_and(|kind| kind.spec().is_dispensable)
     }
 
-    /// Returns the explanation for an error if damage has left the group without a quorum, and otherwise `None`.
+    /// If damage has left the group without a quorum, returns a text that says so, for use in an error message.
+    /// Otherwise returns `None`.
     pub fn explain_lost_quorum(&self, view: &View, group: GroupId) -> Option<String> {
         let info = view.groups.get(&group)?;
         let is_lost = view.members.scrubs.lacks_quorum(group, info, None);
@@ -130,12 +131,12 @@ impl Replicas {
         }
     }
 
-    /// Notifies whenever a replica was opened or closed.
+    /// Returns a receiver that is notified whenever a replica is opened or closed.
     pub fn subscribe(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
 
-    /// The replica that serves each group, by group id.
+    /// Returns one serving replica for each group that has one on this node, ordered by group id.
     pub fn all(&self) -> Vec<Arc<Replica>> {
         let mut all = self.with_successors();
         all.retain(|replica| replica.serves());

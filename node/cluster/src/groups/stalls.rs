@@ -20,7 +20,7 @@ pub(super) struct Stalls {
 }
 
 impl Stalls {
-    /// Takes the present status of each group that this node leads with a quorum, and returns the stalled groups.
+    /// Records the status of each group that this node leads with a quorum, and returns the groups that are stalled.
     pub(super) fn observe(&mut self, led: &[GroupStatus]) -> Vec<GroupId> {
         let before = std::mem::take(&mut self.waiting);
         let mut stalled = Vec::new();
@@ -85,7 +85,7 @@ mod tests {
             assert_eq!(stalls.observe(&[status]) == [1], is_stalled, "{step}");
             tokio::time::advance(STALLED_AFTER).await;
         }
-        // The time without a quorum doesn't count.
+        // A group without a quorum isn't passed to `observe`, so its waiting time starts anew afterwards.
         assert!(stalls.observe(&[]).is_empty());
         assert!(stalls.observe(&[status(2, 100, 101)]).is_empty());
     }

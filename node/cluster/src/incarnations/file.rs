@@ -15,7 +15,7 @@ use crate::member_list::MemberList;
 const FILE: &str = "db/STARTS";
 const MAGIC: &[u8; 4] = b"QSTA";
 const VERSION: u8 = 1;
-/// The number of replaced directories that are remembered.
+/// The maximum number of replaced directories that are remembered.
 const KEPT_REPLACED: usize = 16;
 
 /// The form in which [`Conflict::Replaced`] is stored. It uses a variant that earlier releases know, so that they
@@ -35,11 +35,11 @@ pub(super) struct Stored {
 /// What is known of the directories of other nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Known {
-    /// The history that each peer has reported for itself, by node.
+    /// The history that each peer has reported for itself, keyed by node id.
     pub(super) current: BTreeMap<u64, History>,
-    /// The histories of directories that were replaced, by meta replica and node. They are kept because a peer that was
-    /// away may return and report an earlier history of such a directory. A comparison then shows whether the directory
-    /// was rolled back meanwhile.
+    /// The histories of directories that were replaced, keyed by meta replica id and node id. They are kept because a
+    /// peer that was away may return and report an earlier history of such a directory. A comparison then shows whether
+    /// the directory was rolled back meanwhile.
     pub(super) replaced: BTreeMap<(ReplicaId, u64), History>,
 }
 
@@ -147,8 +147,8 @@ pub enum Conflict {
         /// Where the logs differ.
         what: String,
     },
-    /// This node was removed from the cluster. It must not take part, because several such nodes could form a majority
-    /// among themselves.
+    /// This node was removed from the cluster. It must not take part, because several removed nodes could form a
+    /// majority among themselves.
     #[error("belongs to node {node}, which was removed from the cluster")]
     Removed {
         /// The id of this node.
@@ -199,7 +199,8 @@ pub enum StartError {
         /// The nodes that belong to the other instance.
         nodes: Vec<u64>,
     },
-    /// The node has to rejoin its cluster with this directory, which requires a [restart](StartError::needs_restart).
+    /// The node has used another data directory since it last used this one. It has to rejoin its cluster with this
+    /// directory, which requires a [restart](StartError::needs_restart).
     #[error(
         "the node has run with another data directory since it last used {dir}, so it restarts and rejoins under new \
          replica ids"

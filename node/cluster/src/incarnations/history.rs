@@ -1,5 +1,5 @@
-//! The incarnations of one data directory, one for each start. This module also decides whether a reported history
-//! continues the history that was reported before.
+//! The *history* of a data directory: its incarnations, one for each start. This module also decides whether a reported
+//! history continues the history that was reported before.
 
 use quorate_raft_log::ReplicaId;
 use serde::{Deserialize, Serialize};
@@ -19,8 +19,8 @@ struct Incarnation {
     id: u64,
     /// The time of the start by the node's clock, in ms since the Unix epoch.
     at_ms: i64,
-    /// A counter that rises in each second in which the log grows. It reveals a rollback to a disk image that was taken
-    /// while the node was running.
+    /// A counter that is incremented about once per second while the log grows. It reveals a rollback to a disk image
+    /// that was taken while the node was running.
     ticks: u64,
 }
 
@@ -57,7 +57,7 @@ impl History {
         }
     }
 
-    /// Counts a start.
+    /// Appends an incarnation for a new start.
     pub(super) fn start(&mut self, id: u64, at_ms: i64) {
         let count = self.count().saturating_add(1);
         self.incarnations.push(Incarnation {
@@ -77,7 +77,7 @@ impl History {
             .drain(..self.incarnations.len().saturating_sub(KEPT_INCARNATIONS));
     }
 
-    /// The count of the last start; 0 if there was none.
+    /// Returns the number of the last start, or 0 if there was none.
     pub(super) fn count(&self) -> u64 {
         self.incarnations.last().map_or(0, |last| last.count)
     }
@@ -104,8 +104,8 @@ impl History {
         }
     }
 
-    /// Whether this history has forked from `other` and was abandoned. Of two forked histories, the node continued with
-    /// the one whose last start is later.
+    /// Whether this history has forked from `other` and was abandoned. When two histories have forked, the abandoned
+    /// one is the one whose last start is earlier.
     pub(super) fn is_lost_to(&self, other: &History) -> bool {
         let last = |history: &History| history.incarnations.last().map(|last| (last.at_ms, last.id));
         self.standing(other) == Standing::Forked && last(self) < last(other)

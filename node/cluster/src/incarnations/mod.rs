@@ -43,7 +43,8 @@ use crate::peers::Peers;
 #[derive(Debug, Serialize, Deserialize)]
 struct Report {
     own: History,
-    /// What the responding node knows of the caller, or of all nodes.
+    /// The histories that the responding node knows: only the caller's, or those of all nodes if the caller asked for
+    /// them.
     peers: Known,
 }
 
@@ -114,7 +115,7 @@ enum Refusal {
 
 /// The result of checking the response of one peer.
 enum Outcome {
-    /// The peer is empty, so it can't have been rolled back.
+    /// The peer isn't bound to a cluster yet, so it can't have been rolled back.
     Empty,
     Agrees,
     Refused(Refusal),
@@ -125,8 +126,8 @@ enum Outcome {
 }
 
 impl Incarnations {
-    /// Reads the starts that a locked data directory remembers. Fails if the directory was found to be in conflict,
-    /// unless it can rejoin.
+    /// Reads the starts that a locked data directory remembers. Fails if a conflict is stored there, except for
+    /// `Conflict::Replaced`, with which the node can rejoin.
     pub(crate) fn open(dir: Arc<DataDir>) -> Result<Incarnations, StartError> {
         let stored = Stored::read(&dir)?;
         if let Some(conflict) = stored
@@ -166,7 +167,8 @@ impl Incarnations {
         self.state.lock().stored.conflict == Some(Conflict::Replaced)
     }
 
-    /// Whether this node has yielded to an earlier cluster.
+    /// Whether this node has *yielded*: it serves no requests, because its cluster was bootstrapped although an earlier
+    /// cluster exists.
     pub(crate) fn has_yielded(&self) -> bool {
         self.has_yielded.load(Ordering::Relaxed)
     }
@@ -178,8 +180,9 @@ impl Incarnations {
         has_yielded.then(|| self.dir.path().join(yielded::FILE))
     }
 
-    /// Yields to an earlier cluster if a responding peer belongs to one. To yield, it records a claim on that peer's
-    /// behalf, and stores that this node has yielded.
+    /// Yields to an earlier cluster if a responding peer belongs to one. This function then records a *claim* on that
+    /// peer's behalf, which says that this node is a member of the earlier cluster. It also stores on disk that this
+    /// node has yielded.
     ///
     /// A node that requires credentials and has no certificates ignores the claims that peers send. Such a node can
     /// trust a response, though, because it has dialled the peer itself.
@@ -224,7 +227,7 @@ impl Incarnations {
         }
     }
 
-    /// Returns the count that this start will get. Must be called before the first comparison.
+    /// Returns the number that this start will get. Must be called before the first call of `compare`.
     pub(crate) fn next_count(&self) -> u64 {
         self.state.lock().stored.own.count().saturating_add(1)
     }
@@ -241,8 +244,8 @@ impl Incarnations {
         known.is_some_and(|known| known.last_ids().any(|id| ids.contains(&id)))
     }
 
-    /// Returns the encoded report for a caller. The starts of third nodes are included only when the caller needs them
-    /// to admit this node, because their size grows with the cluster.
+    /// Returns the encoded report for a caller of `Hello`. The starts of third nodes are included only when the caller
+    /// needs them to admit this node, because that part of the report grows with the cluster.
     pub(crate) fn report(&self, request: &HelloRequest) -> Bytes {
         let state = self.state.lock();
         let own = state.stored.own.clone();
@@ -319,8 +322,8 @@ impl Incarnations {
     }
 
     /// Stores this start as soon as a peer agrees, and afterwards stores a tick whenever the log has grown. A failed
-    /// write is retried after the next probe. That is safe because the peers haven't learned of the change, and it
-    /// keeps a shortage of file descriptors or disk space from stopping the node.
+    /// write is retried after the next probe, so that a shortage of file descriptors or disk space doesn't stop the
+    /// node. Retrying is safe, because the peers don't learn of a change until it is stored.
     pub async fn run(self: Arc<Self>, peers: Arc<Peers>) {
         let mut has_failed = false;
         loop {
@@ -336,7 +339,7 @@ impl Incarnations {
         }
     }
 
-    /// Stores what has changed, and then admits the peers that waited for it.
+    /// Stores what has changed, and then admits the peers that were waiting for this node's start to be on disk.
     fn advance(&self, peers: &Peers) -> Result<(), IdentityError> {
         let is_confirmed = peers
             .others()
@@ -550,7 +553,8 @@ fn is_replaced(identity: &Identity, peers: &Peers, outcomes: &[(u64, Outcome)]) 
     })
 }
 
-/// Whether the starts are ignored. They are ignored while a planted bug is active that their comparison would hide.
+/// Whether the comparison of starts is skipped. It is skipped while one of these planted bugs is active, because it
+/// would hide the bug from the checker that has to catch it.
 fn are_ignored() -> bool {
     let planted = [
         mutant!("rollback_unnoticed"),

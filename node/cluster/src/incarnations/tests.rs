@@ -114,7 +114,7 @@ fn conflict<T>(result: Result<T, StartError>) -> Conflict {
 }
 
 /// Returns the disks after nodes 1 and 2 have run without node 3, and node 2 was then rolled back to the moment when
-/// node 3 stopped.
+/// node 3 stopped. So only node 1 knows of node 2's later state.
 async fn restored_while_only_one_knows() -> Disks {
     let disks = Disks::new();
     let one = disks.start(1);
@@ -124,7 +124,7 @@ async fn restored_while_only_one_knows() -> Disks {
     let image = disks.image(2);
     run(&[&one, &two]).await;
     disks.restore(2, &image);
-    // The clock decides which incarnation is the later one.
+    // Wait for the next millisecond, because the clock decides which incarnation is the later one.
     let restored_ms = SystemClock.now_ms();
     while SystemClock.now_ms() == restored_ms {
         std::hint::spin_loop();

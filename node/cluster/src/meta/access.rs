@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-/// The maximum number of tokens. Each command copies the state, so it has to stay small.
+/// The maximum number of tokens. Each command copies the meta state, so that state has to stay small.
 const MAX_TOKENS: usize = 4_096;
 
 /// The maximum number of users.
@@ -13,7 +13,7 @@ const MAX_USERS: usize = 4_096;
 /// The maximum number of changes that are remembered.
 const MAX_CHANGES: usize = 4_096;
 
-/// Tokens by id, who changed what, and users.
+/// The tokens by id, the audit log of changes, and the users by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Access {
     tokens: BTreeMap<String, StoredToken>,
@@ -32,7 +32,7 @@ pub struct StoredUser {
     pub created_ms: i64,
 }
 
-/// A change that somebody asked for.
+/// An entry of the audit log: a change that somebody asked for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredChange {
     /// When the change was requested, in milliseconds since 1970 by the clock of the node that was asked.

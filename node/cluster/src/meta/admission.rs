@@ -1,4 +1,4 @@
-//! The commands with which nodes are invited and admitted. Each may be repeated.
+//! The commands with which nodes are invited and admitted. Each command is idempotent.
 //!
 //! Enforces IDS-7.
 
@@ -30,14 +30,15 @@ pub enum AdmissionCommand {
         /// The time by the proposer's clock, in milliseconds since 1970.
         now_ms: i64,
     },
-    /// Makes a node a member, with a learner of the meta group. A member that has lost its data gets new replicas.
+    /// Makes a node a member, and gives it a learner replica of the meta group. A member that has lost its data gets
+    /// new replicas.
     Admit(Admit),
 }
 
 /// A node's request to be admitted.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Admit {
-    /// The node. With the id 0, it gets the next unused one.
+    /// The node. If its id is 0, it gets the id that its invitation is for, or else the next unused id.
     pub node: NodeInfo,
     /// The SHA-256 of the secret that the node has shown, or `None` if the proposer has verified its certificate
     /// instead.
@@ -66,7 +67,7 @@ pub enum AdmissionError {
          `quorate cluster invite --node {0}` one for node {0} if it has lost its data or hasn't finished joining"
     )]
     Used(u64),
-    /// The node wants another id than the invitation is for.
+    /// The node asks for an id that differs from the id in the invitation.
     #[error("the token is for node {0}; unset node_id")]
     ForOtherNode(u64),
     /// A new node wants the id of a member.
@@ -92,10 +93,10 @@ pub enum AdmissionError {
         "the node knows the formats up to level {0}, and the cluster is at {1}; install the version of the others"
     )]
     Outdated(u32, u32),
-    /// There is no room for another node.
+    /// The cluster has the maximum number of nodes, or no node id is left.
     #[error("the cluster has {MAX_NODES} nodes, which is the most, or no id is left; remove a node first")]
     Full,
-    /// There is no room for another invitation.
+    /// The cluster has the maximum number of invitations.
     #[error(
         "the cluster has {MAX_INVITATIONS} invitations, which is the most; each is forgotten a day after it expires"
     )]

@@ -54,8 +54,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Gives `node` a new replica in place of each one it held. The old ids are never used again, because an id whose
-    /// log is gone could vote twice in one term.
+    /// Gives `node` a new replica in place of each one it held. The old ids are never used again, because a replica
+    /// that has lost its log could vote twice in one term.
     pub(super) fn replace_replicas(&mut self, node: u64) {
         for (&group, info) in &mut self.groups {
             info.renew(group, node, &mut self.next_replica);

@@ -35,7 +35,8 @@ pub enum DocumentKind {
 impl DocumentKind {
     /// Returns the kind's name in messages, and its limits in bytes: for one document, for a tenant, and for all
     /// tenants. The limits are needed because the meta state is stored as one row, and its snapshot is sent as one
-    /// message. Applying a change depends on these numbers, so only a new format level may change them.
+    /// message. All replicas must use the same limits when they apply a change, so only a new format level may change
+    /// them.
     fn bounds(self) -> (&'static str, [usize; 3]) {
         match self {
             DocumentKind::WriteRules => ("rules for writes", [256 << 10, 512 << 10, 4 << 20]),

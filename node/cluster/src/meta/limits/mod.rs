@@ -35,7 +35,7 @@ const MAX_TENANTS: usize = 100_000;
 /// field for. It can't collide with a tenant, whose name can't contain a slash.
 const CLUSTER_KEY: &str = "/cluster";
 
-/// The cluster's values of the first eleven limits. The fields are stored by position, so the struct can't grow:
+/// The cluster-wide values of the eleven oldest limits. The fields are stored by position, so the struct can't grow:
 /// [`Tenants`] stores the values of later limits by name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterLimits {
@@ -108,9 +108,10 @@ pub(super) enum Lease {
 /// The limits that tenants override, and the quotas of their series.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tenants {
-    /// Overrides by tenant and name of the limit, and the values under [`CLUSTER_KEY`].
+    /// The overrides, keyed by tenant and by the name of the limit. The entry [`CLUSTER_KEY`] holds cluster-wide
+    /// values.
     limits: BTreeMap<String, BTreeMap<String, u64>>,
-    /// The total quota that was granted to each shard that has reported its series.
+    /// The total quota that was granted to each shard that has reported its series, keyed by tenant and shard.
     leases: Totals,
     /// The number of times that a series limit has changed.
     changes: u64,
@@ -120,7 +121,7 @@ pub struct Tenants {
     pub(super) returned: Totals,
 }
 
-/// Numbers of series since the epoch began, by tenant and shard.
+/// Amounts of quota in series, summed since the epoch began, and keyed by tenant and shard.
 type Totals = BTreeMap<String, BTreeMap<GroupId, u64>>;
 
 fn total(totals: &Totals, tenant: &str, shard: GroupId) -> u64 {
@@ -177,7 +178,8 @@ pub struct QuotaReturn {
 }
 
 impl Tenants {
-    /// The state of a new cluster, with the `value` of each limit that [`ClusterLimits`] has no field for.
+    /// Returns the state of a new cluster. `value` supplies the cluster-wide value of each limit that [`ClusterLimits`]
+    /// has no field for.
     pub fn new(all: &ClusterLimits, value: impl Fn(&Limit) -> u64) -> Tenants {
         let mut tenants = Tenants::default();
         for limit in LIMITS.iter().filter(|limit| all.value(limit).is_none()) {
