@@ -22,8 +22,9 @@ use crate::instance::ClusterInstance;
 use crate::peers::{Peers, Purpose, response_within};
 
 const TICK: Duration = Duration::from_millis(500);
-/// How often this node looks for the member with the lowest id. That member listens for only a moment before it
-/// bootstraps a cluster, so this interval must be a fraction of that time.
+/// How often this node looks for the member with the lowest id while that member is missing. If that member has lost
+/// its data, it waits only a moment for calls before it bootstraps a new cluster. So this interval must be a fraction
+/// of that wait.
 const BOOTSTRAP_TICK: Duration = Duration::from_millis(100);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -32,7 +33,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 pub enum CallerProof {
     /// The caller has shown the certificate of the node that it claims to be.
     Certificate,
-    /// This node has no certificates.
+    /// The caller couldn't be verified, because this node has no certificates.
     Unverified {
         /// Whether anybody may administer this node. In that case a false claim gains the caller nothing.
         is_open: bool,
@@ -86,7 +87,7 @@ impl PeerDiscovery {
         }
     }
 
-    /// Uses `address` for a node that is missing or unknown, if it responds there.
+    /// Switches to `address` for a node that is missing or unknown, if the node responds at that address.
     pub async fn try_seed(&self, node: u64, address: &str) {
         let is_wanted = self.peers.info(node).is_none() || self.peers.missing().contains(&node);
         if is_wanted && self.is_at(node, address).await {
@@ -122,9 +123,9 @@ impl PeerDiscovery {
                     .is_ok_and(|response| response.get_ref().is_wanted)
             }
         };
-        // Any server may listen at an outdated address, so the first call doesn't reveal this node's start ids. A call
-        // that names the caller also claims the called server as a member. So the first call names the caller only if
-        // the member is missing.
+        // Two calls are made. Any server may listen at an outdated address, so only the second call reveals this node's
+        // start ids. A call that names the caller also claims that the called server is a member of this cluster. So
+        // the first call names the caller only if the member is missing.
         let is_missing = self.peers.missing().contains(&node);
         ask(is_missing, Vec::new()).await && ask(true, self.binding.incarnations().last_ids()).await
     }
@@ -159,9 +160,11 @@ impl PeerDiscovery {
             cluster_id: request.cluster_id,
             origin: request.origin,
         };
-        // A claim says that this node is a member of the caller's cluster. An unbound node records any claim, because a
-        // false claim only delays its bootstrap. A bound node records a claim only under two conditions. The node must
-        // be alone or have to yield, and the caller must have a certificate unless the node is open to anybody.
+        // A claim says that this node is a member of the caller's cluster. A node that isn't bound to a cluster records
+        // any claim, because a false claim only delays its bootstrap. A bound node records a claim only if both of
+        // these conditions hold:
+        // - This node knows no other node, or its cluster has to yield to the caller's cluster.
+        // - The caller has shown a certificate, or anybody may administer this node.
         let may_claim = identity.is_none_or(|identity| {
             let yields = self.peers.is_alone()
                 || identity.member_of().yields_to(

@@ -1,4 +1,4 @@
-//! The meta group's state machine: [`MetaState`] in memory, one durable row.
+//! The meta group's state machine. It keeps the [`MetaState`] in memory, and stores it as one row of the database.
 
 use std::io;
 use std::sync::Arc;
@@ -158,7 +158,8 @@ impl MetaMachine {
         Arc::strong_count(&self.0) > 1
     }
 
-    /// Writes the current state durably. Returns the index up to which the log may be purged.
+    /// Writes the current state durably. Returns the index up to which the log may be purged, or `None` if no entry has
+    /// been applied yet.
     pub fn flush(&self) -> io::Result<Option<u64>> {
         let _turn = self.0.storing.lock();
         let row = {
@@ -202,8 +203,8 @@ impl Core {
         Ok(())
     }
 
-    /// Applies a command. Fails, which stops the group, if the command can't be decoded: other replicas may understand
-    /// it, and their state would then differ.
+    /// Applies a command. If the command can't be decoded, this returns an error, which stops the group. The command
+    /// must not be skipped, because other replicas may understand it, and their state would then differ.
     fn command(&self, inner: &mut Inner, bytes: &[u8]) -> io::Result<Reply> {
         let command = decode_command(bytes).map_err(|what| {
             let what = format!(

@@ -12,13 +12,13 @@ use super::placement::{META_GROUP, ReplicaRole};
 use super::repairs::{self, RepairError, ScrubCommand};
 use super::settings::{SettingChange, SettingError};
 
-/// The maximum length of a zone's name, which is that of a domain name.
+/// The maximum length of a zone's name. It equals the maximum length of a domain name.
 const MAX_ZONE_BYTES: usize = 253;
 
 /// A change of nodes or settings. Variants are stored by position, so new ones must be appended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum MemberCommand {
-    /// Drains nodes, has them removed, or makes them active again.
+    /// Starts to drain or remove nodes, or makes them active again.
     SetState {
         /// The nodes.
         nodes: Vec<u64>,
@@ -32,7 +32,7 @@ pub enum MemberCommand {
     SetMaintenance {
         /// The node.
         node: u64,
-        /// The end, in milliseconds since 1970. `None` ends it now.
+        /// The end of the window, in milliseconds since 1970. `None` ends the window now.
         until_ms: Option<i64>,
     },
     /// Overrides what a node's configuration says. `None` leaves a value as it is.
@@ -46,7 +46,7 @@ pub enum MemberCommand {
     },
     /// Changes settings of the cluster.
     Set(Vec<SettingChange>),
-    /// Asks for a scrub, records one, or begins a repair.
+    /// Requests a scrub, records the result of a scrub, or begins a repair.
     Scrub(ScrubCommand),
 }
 

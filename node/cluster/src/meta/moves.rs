@@ -12,11 +12,11 @@ use super::nodes::{Members, NodeState};
 use super::placement::{GroupInfo, META_GROUP, Move, MoveReason, MoveStep, ReplicaInfo, ReplicaRole};
 use super::settings::ClusterSettings;
 
-/// A move waits this long for a target that is down, which may just be restarting.
+/// The maximum time for which a move waits for a target node that is down. The node may just be restarting.
 const TARGET_TIMEOUT_MS: u64 = 60_000;
 
 impl ClusterSettings {
-    /// How long a move waits for a target that is away, before it is cancelled or reverted.
+    /// How long a move waits for a target node that is down, before the move is cancelled or reverted.
     pub fn target_timeout_ms(&self) -> u64 {
         match self.get(&REPLACE_AFTER) {
             0 => TARGET_TIMEOUT_MS,
@@ -30,7 +30,7 @@ impl ClusterSettings {
 pub enum MoveCommand {
     /// Begins a move. The planner proposes it.
     Begin {
-        /// The voters that the plan was made for. The command is refused if the group has others by now.
+        /// The voters that the plan was made for. The command is refused if the group's voters have changed since.
         voters: Vec<ReplicaId>,
         /// The nodes that get a voter. If such a node has a learner, that learner becomes the voter.
         add: Vec<u64>,
@@ -66,9 +66,9 @@ pub enum MoveCommand {
     PreferLeader(u64),
     /// Reverts a move after its `Promote`, because Raft can't change to the new voters. The group's leader proposes it.
     Revert {
-        /// The move. It gets a new id, so that a late `Finish` can't end it.
+        /// The id of the move. The reverted move gets a new id, so that a late `Finish` can't end it.
         id: u64,
-        /// The voters that Raft has. All other replicas of the move are leaving from now on.
+        /// The voters in Raft's current membership. All other replicas of the move are leaving from now on.
         voters: Vec<ReplicaId>,
     },
 }
@@ -488,7 +488,7 @@ mod tests {
                     prop_assert_eq!(&cluster, &before);
                     continue;
                 }
-                // The steps of this move and of all earlier ones may arrive once more.
+                // The commands of this move and of all earlier moves may arrive again. They must then change nothing.
                 for late in earlier.iter().chain([&command]) {
                     let mut again = cluster.clone();
                     let _ = apply(&mut again, group, MoveCommand::clone(late));

@@ -19,7 +19,7 @@ pub struct NodeInfo {
     pub http: String,
     /// The node's zone. The replicas of a shard are placed in distinct zones where possible.
     pub zone: String,
-    /// Share of shards and leaders, relative to the other nodes.
+    /// The node's share of shards and leaders, relative to the weights of the other nodes.
     pub weight: f64,
 }
 

@@ -33,7 +33,8 @@ pub fn is_scrubbed(group: GroupId) -> bool {
     is_shard(group) || is_record_group(group)
 }
 
-/// Replica ids below this are given out at the bootstrap, by the position of the node.
+/// Replica ids below this value are reserved for the bootstrap, which derives each id from the node's position among
+/// the initial nodes.
 pub const FIRST_ALLOTTED_REPLICA: ReplicaId = 1_000;
 
 /// The first id of the meta replicas of a cluster that is restored from a backup. None of those replicas bootstraps the
@@ -130,7 +131,7 @@ pub struct GroupInfo {
     /// them.
     #[serde(skip)]
     pub learners: Vec<ReplicaInfo>,
-    /// The move that is under way. Stored like the learners.
+    /// The move that is under way. Like `learners`, it is stored after the rest of the meta state.
     #[serde(skip)]
     pub moving: Option<Move>,
 }
@@ -168,13 +169,13 @@ impl GroupInfo {
         }
     }
 
-    /// The replicas that take requests: the voters, and then the leaving ones.
+    /// The replicas that serve requests: first the voters, then the leaving replicas.
     pub fn serving(&self) -> impl Iterator<Item = &ReplicaInfo> {
         self.replicas.iter().chain(self.leaving())
     }
 
-    /// All replicas with their roles, the voters first. A node holds one of them at most, or two while its damaged
-    /// voter is [being replaced](Self::is_repairing).
+    /// All replicas with their roles, the voters first. A node holds at most one of these replicas, except that it
+    /// holds two while its damaged voter is [being replaced](Self::is_repairing).
     pub fn members(&self) -> impl Iterator<Item = (ReplicaInfo, ReplicaRole)> + '_ {
         [
             (self.replicas.as_slice(), ReplicaRole::Voter),
@@ -206,8 +207,8 @@ impl GroupInfo {
     }
 
     /// Replaces the replica of `node`, which has lost its data, by a new replica with the id `next_replica`, and
-    /// increments `next_replica`. A leaving replica is dropped instead. The exception is the meta group, of which every
-    /// node keeps a replica.
+    /// increments `next_replica`. A leaving replica is dropped instead. In the meta group, a leaving replica is
+    /// replaced by a new learner, because every node keeps a replica of that group.
     pub(super) fn renew(&mut self, group: GroupId, node: u64, next_replica: &mut ReplicaId) {
         let joining = match self.moving.as_mut().map(|moving| &mut moving.step) {
             Some(MoveStep::CatchingUp { joining, .. }) => joining.as_mut_slice(),

@@ -20,7 +20,7 @@ pub struct Recovery {
     /// An id above every replica id that the lost nodes may know. If the meta state's own `next_replica` has reached
     /// this id, the command was already applied.
     pub next_replica: ReplicaId,
-    /// The change of a document. That document says where the groups in `Revival::Bootstrapped` get their data from.
+    /// A change to the document that says where the groups in `Revival::Bootstrapped` get their data from.
     pub seeds: DocumentChange,
 }
 

@@ -27,12 +27,12 @@ pub enum ScrubCommand {
         group: GroupId,
         /// The replica.
         replica: ReplicaId,
-        /// The scrub that has ended, or `None` if another reader has found the damage.
+        /// The scrub that has ended, or `None` if the damage was found by a read other than a scrub.
         pass: Option<ScrubPass>,
         /// The damage, if there is any.
         damage: Option<String>,
     },
-    /// Gives the node of a damaged replica a new one. The group's leader proposes it.
+    /// Replaces a damaged replica by a new replica on the same node. The group's leader proposes this command.
     Repair {
         /// The group.
         group: GroupId,

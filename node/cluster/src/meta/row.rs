@@ -24,7 +24,8 @@ const VERSION_4: u8 = 4;
 const VERSION_5: u8 = 5;
 /// Version 5, followed by the quotas that shards have returned and [`Since6`].
 const VERSION_6: u8 = 6;
-/// Version 6, followed by the later settings. This version is written only if one of those is set.
+/// Version 6, followed by the settings in `ClusterSettings::later`. This version is written only if one of those
+/// settings is set.
 const VERSION_7: u8 = 7;
 
 /// The meta state, with its position in the log.
@@ -43,7 +44,7 @@ struct Since3 {
     access: Arc<Access>,
 }
 
-/// The states of nodes, and the replicas that aren't voters.
+/// The fields that version 6 adds: the states of nodes, and each group's learners and move.
 #[derive(Debug, Serialize, Deserialize)]
 struct Since6 {
     members: Arc<Members>,

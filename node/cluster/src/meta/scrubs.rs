@@ -15,7 +15,7 @@ pub(crate) const UNOPENED: &str = "it can't be opened: ";
 pub(crate) const NO_QUORUM: &str = "has no quorum, because too many of its replicas can't be opened; \
     `quorate cluster recover` continues it from a surviving replica or a backup";
 
-/// One scrub of a replica. It reads to the replica's end, or stops at the first damage.
+/// A *pass*: one scrub of a replica. It reads to the replica's end, or stops at the first damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScrubPass {
     /// The [`Scrubs::epoch`] that the replica's node knew when the pass began.
@@ -55,8 +55,8 @@ pub struct ScrubRecord {
 /// The scrubs of a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scrubs {
-    /// A counter that grows with each request for a scrub and with each new damage. It orders those events and the
-    /// passes without a clock.
+    /// A counter that grows with each request for a scrub and with each new report of damage. It orders requests,
+    /// reports and passes without relying on a clock.
     pub epoch: u64,
     /// The epoch that began with an operator's last request for a scrub.
     pub requested: u64,
@@ -70,7 +70,7 @@ pub enum RepairState {
     /// No peer has been scrubbed since the damage was found.
     #[error("the other replicas are being scrubbed, so that it is copied from an intact one")]
     Verifying,
-    /// The group has another move, or its leader is about to begin this one.
+    /// The group has another move under way, or its leader is about to begin the move for this repair.
     #[error("it waits for its turn, because a group has one move at a time")]
     Queued,
     /// The new replica is being filled.
@@ -160,7 +160,8 @@ impl Scrubs {
         self.pass(group, replica).map_or(0, |pass| pass.epoch) < self.requested
     }
 
-    /// Whether a repair waits for a scrub of this voter.
+    /// Whether a repair is waiting for a scrub of this replica. That is the case if the replica is a voter that isn't
+    /// known to be damaged, and its last scrub began before some damage in the group was reported.
     pub fn is_awaited(&self, group: GroupId, info: &GroupInfo, replica: ReplicaId) -> bool {
         let began = self.pass(group, replica).map_or(0, |pass| pass.epoch);
         let mut damages = scrubbed(info).filter_map(|held| self.damage(group, held.replica));

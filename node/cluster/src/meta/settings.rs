@@ -73,7 +73,8 @@ impl fmt::Debug for SettingChange {
 pub struct ClusterSettings {
     /// The values of the settings with ids 1 to 4, which have fixed positions in the meta row.
     fixed: [u64; 4],
-    /// The later settings that an operator has changed, by id. They are stored at the end of the row.
+    /// The settings with ids above 4 that an operator has changed, keyed by id. They are stored at the end of the meta
+    /// row.
     #[serde(skip)]
     pub(super) later: BTreeMap<u32, u64>,
 }

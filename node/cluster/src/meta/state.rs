@@ -1,4 +1,4 @@
-//! What the meta group replicates: nodes, ring, placement, limits. Changed by commands alone.
+//! The state that the meta group replicates: nodes, ring, placement and limits. Only commands change it.
 //!
 //! Enforces ACC-6.
 
@@ -21,7 +21,7 @@ use super::recovery::Recovery;
 use super::scraping::{self, ScrapeText};
 use crate::level;
 
-/// Why a command that needs a higher format level is refused.
+/// The error message for a command that needs a higher format level.
 pub const UNFINISHED: &str = "an upgrade isn't finished; run `quorate cluster finalize` first";
 
 /// A change of the meta state. Variants are stored by position, so new ones must be appended.
@@ -48,7 +48,7 @@ pub enum Command {
     },
     /// A shard asks for a larger share of a tenant's series.
     Lease(LeaseRequest),
-    /// Lets all nodes write the formats of a level. There is no way back.
+    /// Lets all nodes write the formats of a level. The level can never be lowered again.
     RaiseLevel(u32),
     /// Like `Bootstrap`, but at a format level that all initial nodes support.
     #[serde(rename = "Found")]
@@ -74,7 +74,7 @@ pub enum Command {
     },
     /// Revokes the token with this id.
     RevokeToken(String),
-    /// Notes a change that somebody is about to make.
+    /// Adds an entry to the audit log, for a change that somebody is about to make.
     Record(StoredChange),
     /// Adds a user, or replaces an existing user of the same name.
     AddUser {
@@ -311,7 +311,8 @@ impl Cluster {
         Reply::Done
     }
 
-    /// Gives a node that came back empty new replicas, once for each nonce.
+    /// Gives new replicas to a node that has come back without its data. A repeated request, which has the same nonce,
+    /// changes nothing.
     fn join(&mut self, node: NodeInfo, nonce: u64) -> Reply {
         let id = node.id;
         if !self.nodes.contains_key(&id) {

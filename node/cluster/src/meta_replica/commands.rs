@@ -1,4 +1,4 @@
-//! Commands for the meta group from any node, which need not even hold a replica.
+//! Proposes commands to the meta group. Any node can do so, even one that holds no replica of that group.
 
 use std::time::Duration;
 
@@ -16,13 +16,13 @@ use crate::leader_call::{CallError, Directory, call_leader};
 use crate::meta::{Command, Reply, decode_reply, encode_command};
 use crate::peers::{Peers, Purpose};
 
-/// The longest wait at each node that is asked.
+/// The timeout of the request to each node that is asked.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 /// No further node is asked after this time. It is longer than `COMMAND_TIMEOUT`, to allow for one frozen node.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Finds the meta group's leader through the peer table. It can't use the placement, because the meta group itself
-/// holds that.
+/// Finds the meta group's leader through the peer table. It can't use the placement, because the placement is stored in
+/// the meta group itself.
 struct MetaDirectory<'a> {
     peers: &'a Peers,
     /// This node's replica, if it has one yet.

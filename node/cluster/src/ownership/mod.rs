@@ -73,10 +73,11 @@ impl WorkKey<'_> {
     }
 }
 
-/// Shows a feature which keys this node owns.
+/// Tells a feature which keys this node owns.
 ///
-/// Ownership is not a lock. A leader that is cut off finds out only after the quorum timeout, and another node may own its keys
-/// before that. So the work must be idempotent, or fenced by what it writes, such as the expected revision of a document.
+/// Ownership is not a lock. A leader that is cut off finds out only after the quorum timeout, and another node may own
+/// its keys before that. So the work must be idempotent, or fenced by what it writes, such as the expected revision of
+/// a document.
 pub struct Ownership {
     view: Arc<CurrentView>,
     /// The Raft terms of the groups whose keys this node owns.
@@ -131,7 +132,8 @@ impl Ownership {
         self.view.get().is_some_and(|view| view.ring.spread() == 1)
     }
 
-    /// Follows all groups that are open in `log`, of whatever kind. It never returns.
+    /// Keeps the ownership up to date by watching the ring and the leadership of all groups that are open in `log`.
+    /// Never returns.
     pub fn run(self: Arc<Self>, log: RaftLog) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             tokio::join!(self.follow_leadership(&log), self.follow_ring());

@@ -49,7 +49,7 @@ impl Node {
             .await
     }
 
-    /// Like `open`, but a replica that doesn't start the group has the configuration `of_others`.
+    /// Like `open`, but a replica that doesn't start the group uses the configuration in `of_others`.
     async fn open_with(
         &self,
         group: GroupId,
@@ -76,7 +76,7 @@ impl Node {
     }
 }
 
-/// Nodes 1 to `count`, each with a replica of the shard.
+/// Starts nodes 1 to `count`, each with a replica of the shard.
 async fn form(network: &Arc<TestNetwork>, count: u64) -> Vec<Node> {
     form_with(network, count, &GroupConfig::default()).await
 }
@@ -98,7 +98,7 @@ async fn form_with(network: &Arc<TestNetwork>, count: u64, of_others: &GroupConf
     nodes
 }
 
-/// Waits until one of these nodes owns the key. Returns its id and its term.
+/// Waits until one of the nodes in `among` owns the key. Returns that node's id and its term.
 async fn owner(nodes: &[Node], among: impl IntoIterator<Item = u64>) -> (u64, u64) {
     let acquired = |id: u64| async move { (id, nodes[id as usize - 1].ownership.acquired(KEY).await) };
     let mut all: FuturesUnordered<_> = among.into_iter().map(acquired).collect();

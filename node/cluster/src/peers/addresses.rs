@@ -13,7 +13,7 @@ use super::{Peer, Peers};
 use crate::instance::ClusterInstance;
 use crate::meta::NodeInfo;
 
-/// How long a [`Claim`] is valid. A member repeats it at least every few seconds.
+/// How long a [`Claim`] is valid. The claiming member repeats its claim at least every few seconds.
 const CLAIM_HOLDS: Duration = Duration::from_secs(10);
 
 /// The gRPC addresses at which a peer may listen.
@@ -30,7 +30,7 @@ pub(super) struct Addresses {
     advertised: Option<NodeAddress>,
 }
 
-/// A statement by a member of another cluster that this node is a member of that cluster too.
+/// A statement by a member of another cluster that this node belongs to that other cluster.
 #[derive(Debug, Clone)]
 pub(crate) struct Claim {
     /// The member that looks for this node.
@@ -108,10 +108,9 @@ impl Peers {
         }
     }
 
-    /// Records whether it was really `node` that responded at its address. All connections are closed after each
-    /// response from a wrong server, because a connection to that server would otherwise stay open forever. They are
-    /// closed once more after the first response from the right node, to drop the connections that were made in
-    /// between.
+    /// Records whether it was really `node` that responded at its address. All connections to that address are closed
+    /// after each response from a wrong server, because they would otherwise stay open forever. They are closed once
+    /// more after the first response from the right node, to drop the connections that were made in between.
     pub(crate) fn note_responder(&self, node: u64, is_right: bool) {
         if let Some(peer) = self.table.write().get_mut(&node) {
             if !is_right || peer.was_mistaken {
@@ -157,7 +156,8 @@ impl Peers {
         missing.map(|(id, _)| *id).collect()
     }
 
-    /// The addresses at which to look for `node`, the best first. A configured one is preferred whenever it works.
+    /// Returns the addresses at which to look for `node`, the best first. The configured address is preferred whenever
+    /// it works, so it is returned even if the node responds at another address.
     pub(crate) fn addresses_to_try(&self, node: u64) -> Vec<String> {
         let table = self.table.read();
         let Some(peer) = table.get(&node) else {
@@ -207,7 +207,8 @@ impl Peers {
         *self.claim.write() = Some(Claim { by, instance, at });
     }
 
-    /// Returns the claim that is valid at the moment. A claim ends when this node joins the claiming cluster.
+    /// Returns the last claim, or `None` if there is none, it has expired, or this node has joined the claiming
+    /// cluster.
     pub(crate) fn claim(&self) -> Option<Claim> {
         let claim = self.claim.read().clone()?;
         let ClusterInstance { cluster_id, origin } = &claim.instance;
@@ -215,7 +216,7 @@ impl Peers {
         (claim.at.elapsed() < CLAIM_HOLDS && !is_followed).then_some(claim)
     }
 
-    /// Makes the member that claims this node a peer, through which this node can rejoin.
+    /// Adds the member that made a claim to the peer table, so that this node can rejoin through that member.
     pub(crate) fn accept_claim(&self, by: &NodeAddress) {
         self.update([at(by.node_id, &by.grpc)]);
     }

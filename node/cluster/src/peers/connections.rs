@@ -19,9 +19,9 @@ use crate::level;
 /// The size of a stream's HTTP/2 window. The windows and frames are larger than the defaults, because the defaults cost
 /// a third more CPU per byte.
 pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
-/// See [`STREAM_WINDOW_BYTES`].
+/// The size of a connection's HTTP/2 window. See [`STREAM_WINDOW_BYTES`].
 pub const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
-/// See [`STREAM_WINDOW_BYTES`].
+/// The maximum size of an HTTP/2 frame. See [`STREAM_WINDOW_BYTES`].
 pub const MAX_FRAME_BYTES: u32 = 256 << 10;
 /// The maximum size of a message between nodes. It fits the largest read from the log plus one entry, with room to
 /// spare.
@@ -33,14 +33,14 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The interval and the timeout of HTTP/2 pings on connections that are never idle while they are in use. A failed ping
 /// ends calls to a frozen process, and calls through a proxy that has lost its connection to the peer.
 const QUICK_PINGS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(2));
-/// The interval and the timeout of HTTP/2 pings on connections that are often idle. They are longer, because each ping
-/// wakes both nodes, and TCP's keep-alive notices a dead host or link without that.
+/// The interval and the timeout of HTTP/2 pings on connections that are often idle. They are longer than `QUICK_PINGS`,
+/// because each ping wakes both nodes, and TCP's keep-alive notices a dead host or link without waking them.
 const SLOW_PINGS: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(5));
 /// The minimum time that a request waits for its response, even if its peer is unreachable or no longer leads.
 const MIN_WAIT: Duration = Duration::from_secs(3);
 const LIVENESS_TICK: Duration = Duration::from_secs(1);
 
-/// What a connection is for. Each purpose has its own, so that none waits behind another's bytes.
+/// What a connection is for. Each purpose has its own connection, to avoid head-of-line blocking between purposes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Purpose {
     /// Raft entries of the high lane.
@@ -79,7 +79,7 @@ pub struct Dial {
     pub node: u64,
     /// The gRPC address of the node.
     pub address: Arc<str>,
-    /// `None` for a direct connection.
+    /// The relay that the connection goes through, or `None` for a direct connection.
     pub relay: Option<RelayRoute>,
     /// The connection fails once this is cancelled.
     pub closed: CancellationToken,
@@ -113,7 +113,7 @@ fn unknown(node: u64) -> Status {
 pub type Connect = Box<dyn Fn(&Endpoint, Dial) -> Channel + Send + Sync>;
 
 impl Peers {
-    /// Sets how connections to other nodes are made. Only the first call counts, before anything is dialled.
+    /// Sets how connections to other nodes are made. Call this before anything is dialled. Later calls are ignored.
     pub fn connect_by(&self, connect: Connect) {
         // The result is ignored, because this is set only once, when the node starts.
         let _ = self.connect.set(connect);

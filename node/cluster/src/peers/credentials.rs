@@ -13,12 +13,12 @@ use super::{Peer, Peers};
 use crate::instance::{instance_name, is_recovered_from};
 use crate::level;
 
-/// How long an admission is valid. A peer that was away for longer is compared again, because a third node may have
-/// been restored meanwhile.
+/// How long an admission is valid. After a longer absence, a peer's incarnations are compared again, because a third
+/// node may have been restored meanwhile.
 const ADMITTED_FOR: Duration = Duration::from_secs(60);
 
 impl Peers {
-    /// Whether a pass is the one that this process shows its peers.
+    /// Whether `pass` is this process's pass: the random value that it sends with each call to its peers.
     pub fn is_own_pass(&self, pass: &[u8]) -> bool {
         pass.try_into()
             .is_ok_and(|pass| u128::from_be_bytes(pass) == self.pass)
@@ -32,7 +32,8 @@ impl Peers {
         }
     }
 
-    /// Whether this node belongs to this cluster instance, or to none yet.
+    /// Whether this node belongs to the cluster instance with the given id and origin, or isn't bound to any cluster
+    /// yet.
     pub(crate) fn may_belong_to(&self, id: &str, origin: &str) -> bool {
         let own = self.cluster.get();
         own.is_none_or(|(_, header)| *header == instance_name(id, origin).as_str())
@@ -79,7 +80,7 @@ impl Peers {
         Err(status(ErrorCode::Starting, what))
     }
 
-    /// Gives a cluster that is yet to be bootstrapped its id. Only the first call counts.
+    /// Sets the id that the cluster gets when it is bootstrapped. Only the first call counts.
     pub fn plan_cluster_id(&self, id: &str) {
         // The result is ignored, because this is set only once, when the node starts.
         let _ = self.planned_cluster_id.set(id.to_owned());
@@ -122,7 +123,7 @@ impl Peers {
         Err(refusal)
     }
 
-    /// Notes whether a peer's refusal says that this node was removed.
+    /// Records that this node was removed from the cluster, if a peer's refusal says so.
     pub(crate) fn note_refusal(&self, refusal: &Status) {
         if refusal.metadata().get(REMOVED_HEADER) == Some(&self.own_header) {
             self.is_reported_removed.store(true, Ordering::Relaxed);
@@ -173,8 +174,8 @@ impl Peers {
         request
     }
 
-    /// Returns the node that sent a call. Fails if that node belongs to another cluster, was removed, is too old or
-    /// isn't admitted.
+    /// Returns the node that sent a call. Fails if that node belongs to another cluster, was removed, runs too old a
+    /// release or isn't admitted. Also fails while this node isn't bound to a cluster.
     pub fn caller(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let node = metadata
             .get(NODE_ID_HEADER)

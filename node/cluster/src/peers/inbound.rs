@@ -38,8 +38,8 @@ impl Inbound {
         }
     }
 
-    /// Waits until a member calls this node at `address`. If members respond but none calls, it logs that and keeps the
-    /// node unready meanwhile.
+    /// Waits until a member calls this node at `address`. If members respond to this node's calls but none of them
+    /// calls back, this logs a warning and keeps the node unready until a call arrives.
     pub async fn await_first_call(&self, address: &str, readiness: &Readiness) {
         let reporting = async {
             loop {

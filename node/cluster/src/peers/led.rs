@@ -1,5 +1,5 @@
-//! Tracks which groups each node says that it leads, and in which of those groups it commits nothing. From this, a node
-//! knows whether a group works even if it has no replica of that group.
+//! Tracks which groups each node says that it leads, and which of those groups are *stalled*: their leader commits
+//! nothing. From this, a node knows whether a group works even if it has no replica of that group.
 
 use std::time::{Duration, Instant};
 
@@ -24,7 +24,7 @@ impl Peers {
         self.note_led(self.own, groups);
     }
 
-    /// The groups that this node reports to its peers.
+    /// The groups that this node leads with a quorum, as it reports them to its peers.
     pub(crate) fn own_led(&self) -> Vec<GroupId> {
         let table = self.table.read();
         let led = table.get(&self.own).and_then(|own| own.led.as_ref());
@@ -49,7 +49,7 @@ impl Peers {
         own.map(|(group, _)| *group).collect()
     }
 
-    /// The node that has lately said that it leads `group` without committing.
+    /// Returns the leader of `group`, if that leader has recently reported that the group is stalled.
     pub(crate) fn stalled_leader(&self, group: GroupId) -> Option<u64> {
         let (leader, at) = *self.stalls.read().get(&group)?;
         (at.elapsed() < VALID_FOR).then_some(leader)

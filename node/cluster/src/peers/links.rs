@@ -16,8 +16,8 @@ use crate::connectivity::{Connectivity, LeaderChoice, LinkStatus, Voters};
 /// The padding that probes carry in each direction on a link with traffic. The padding makes a link with low bandwidth
 /// show as slow: it takes 32 ms at 1 Mbit/s.
 const PADDING: &[u8] = &[0; 4_000];
-/// The largest cluster in which probes carry the full padding. In a larger cluster the padding of each probe shrinks,
-/// so that the total for all peers stays the same.
+/// The largest cluster size, in nodes, at which probes carry the full padding. In a larger cluster the padding of each
+/// probe shrinks, so that the total for all peers stays the same.
 const FULLY_PADDED_PEERS: usize = 16;
 
 /// A broken link gets a relay within this time. It covers the wait for the next probe, that probe's timeout, a failed
@@ -68,8 +68,9 @@ impl Peers {
     }
 
     /// Whether requests should wait, although the local replica has had no contact with a majority for the duration
-    /// `lost`. They should if most `voters` have responded to this node in that time. Then probably only the link to
-    /// the leader is broken, and that link is about to get a relay.
+    /// `lost`. They should if relays are enabled, `lost` is below `RELAYED_WITHIN`, and most `voters` have responded to
+    /// this node in that time. Then probably only the link to the leader is broken, and that link is about to get a
+    /// relay.
     pub(super) fn expects_relay(&self, voters: &[u64], lost: Duration) -> bool {
         let since = lost.saturating_sub(LAST_RESPONSE);
         let responds = |node: &&u64| **node == self.own || self.responded_within(**node, since);
@@ -91,9 +92,9 @@ impl Peers {
         choice.update(&self.connectivity(), voters, |node| able.contains(&node), now());
     }
 
-    /// Records the total `weight` of the sources of one `kind` that this node can't read, such as discovery providers.
-    /// A node whose total over all kinds is greater than another voter's gives up its leadership. The work that needs
-    /// those sources then moves to the new leader.
+    /// Records the total `weight` of the sources of one `kind` that this node can't read, such as service discovery
+    /// providers. A node whose total over all kinds is greater than another voter's gives up its leadership. The work
+    /// that needs those sources then moves to the new leader.
     pub fn note_failing_sources(&self, kind: &'static str, weight: u32) {
         self.connectivity.write().set_failing_sources(kind, weight);
     }
@@ -103,7 +104,7 @@ impl Peers {
         self.connectivity().failing_sources(node, now())
     }
 
-    /// Returns the padding that makes a probe large enough to detect a narrow link.
+    /// Returns the padding that makes a probe large enough to detect a link with low bandwidth.
     pub(crate) fn padding(&self) -> Bytes {
         let peers = self.table.read().len().max(FULLY_PADDED_PEERS);
         Bytes::from_static(&PADDING[..PADDING.len() * FULLY_PADDED_PEERS / peers])

@@ -1,4 +1,5 @@
-//! Who is a member. The [`MemberList`] adds the nodes that the configuration lacks, and drops those that were removed.
+//! Tracks which nodes are members. The [`MemberList`] adds the nodes that the configuration lacks, and drops those that
+//! were removed.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -124,7 +125,7 @@ impl Peers {
             .collect()
     }
 
-    /// Ids of all members but this one.
+    /// Returns the ids of all members except this node.
     pub fn others(&self) -> Vec<u64> {
         let table = self.table.read();
         let others = table

@@ -149,7 +149,7 @@ impl Peer {
     }
 }
 
-/// All nodes, this one included.
+/// The peer table. It holds all known nodes, including this one.
 pub struct Peers {
     own: u64,
     own_header: AsciiMetadataValue,
@@ -162,7 +162,7 @@ pub struct Peers {
     cluster: OnceLock<(String, AsciiMetadataValue)>,
     /// Whether peers have to be admitted.
     admits: AtomicBool,
-    /// Notified when a peer calls that isn't admitted.
+    /// Notified when a call arrives from a peer that isn't admitted.
     unadmitted_call: Notify,
     /// Notified when a peer doesn't respond to a `Hello`.
     missed: Notify,

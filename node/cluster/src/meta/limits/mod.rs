@@ -292,7 +292,7 @@ impl ClusterLimits {
         all
     }
 
-    /// The value of a limit, if there is a field for it.
+    /// Returns the value of a limit, or `None` if this struct has no field for the limit.
     fn value(&self, limit: &Limit) -> Option<u64> {
         Some(match limit.name {
             "ooo_window" => self.ooo_window_ms,
@@ -451,7 +451,8 @@ pub(super) fn take_back(
     Ok(())
 }
 
-/// Records the quota that one of the `shards` holds, and grants it more while the tenant's limit allows.
+/// Records the quota that one of the `shards` holds, and grants it more while the tenant's limit allows. Nothing more
+/// is granted until all `shards` have reported their quota in this epoch.
 pub(super) fn lease(
     (all, tenants): (&ClusterLimits, &mut Tenants),
     level: u32,

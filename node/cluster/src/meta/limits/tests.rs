@@ -84,7 +84,8 @@ fn every_limit_keeps_its_own_value() {
         assert_eq!(value(&cluster), initial(limit), "{}", limit.name);
         set(&mut cluster, None, limit.name, Some(limit.max)).unwrap();
         assert_eq!(value(&cluster), limit.max, "{}", limit.name);
-        // A limit without a field must need a level above 5, because nodes of the release at level 5 would refuse it.
+        // A limit without a field in `ClusterLimits` must require a format level above 5, because nodes of the release
+        // at level 5 would refuse it.
         assert!(
             cluster.limits.value(limit).is_some() || limit.level > 5,
             "{}",
