@@ -21,7 +21,7 @@ use crate::peers::Peers;
 const QUORUM_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Returns the groups that must have a quorum without `node` before it gets new replicas. There are none if the request
-/// `nonce` was already granted.
+/// with this `nonce` was already granted.
 pub fn groups_at_stake(cluster: &Cluster, node: u64, nonce: u64) -> Vec<GroupId> {
     if cluster.joins.get(&node) == Some(&nonce) || mutant!("empty_node_admitted_at_once") {
         return Vec::new();
@@ -31,7 +31,8 @@ pub fn groups_at_stake(cluster: &Cluster, node: u64, nonce: u64) -> Vec<GroupId>
     held.map(|(group, _)| *group).collect()
 }
 
-/// Fails while `node` must not get new replicas. The same request may succeed later.
+/// Fails while `node` must not get new replicas: it still responds with its data, or one of its groups has no quorum
+/// without it. The same request may succeed later.
 pub async fn check_replacement(
     meta: &MetaReplica,
     peers: &Peers,

@@ -1,4 +1,5 @@
-//! Shards as a kind of group, and the limits that their leaders keep in the log.
+//! Shards as a kind of group. A shard's leader also proposes the cluster's limits and the current time to the shard's
+//! log.
 
 use std::io;
 use std::ops::ControlFlow;
@@ -25,8 +26,7 @@ use crate::health::Gate;
 use crate::meta::SHARD_GROUPS;
 use crate::view::{CurrentView, View};
 
-/// The pause between deleting the files of one generation and those of the next, which leaves the file system to other
-/// work.
+/// The pause between deleting the files of one block and those of the next. It leaves the file system to other work.
 const FILES_PAUSE: Duration = Duration::from_millis(100);
 /// How far the time of a shard's log may fall behind while nobody writes to it.
 const MAX_IDLE_MS: i64 = 10 * 60_000;
@@ -182,7 +182,7 @@ impl OpenShard {
     /// Proposes the cluster's limits if the shard's limits differ. Otherwise proposes the current time if the shard's
     /// time is behind. Limits and time must be in the log, because applying an entry may depend only on the log.
     ///
-    /// Returns `false` if the shard already had the limits.
+    /// Returns `false` if the shard already had the limits, and `true` if it lacked them or they couldn't be compared.
     async fn propose_limits_and_time(&self) -> bool {
         let replica = &self.replica;
         let gate = &self.kind.gate;
@@ -372,7 +372,8 @@ mod tests {
         assert_eq!(reconcile(at(0), START_MS + YEAR_MS), Some(0));
         assert_eq!(reconcile(at(MAX_IDLE_MS - 1), START_MS + YEAR_MS), Some(0));
         assert_eq!(reconcile(at(MAX_IDLE_MS), START_MS + YEAR_MS), Some(MAX_IDLE_MS));
-        // An idle shard learns of the correction too, or it would keep hiding its samples.
+        // An idle shard also gets an entry when the wall clock is corrected. Otherwise it would keep hiding its samples
+        // as expired.
         assert_eq!(
             reconcile(at(MAX_IDLE_MS), START_MS + MAX_IDLE_MS),
             Some(MAX_IDLE_MS)

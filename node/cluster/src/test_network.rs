@@ -117,7 +117,7 @@ impl Network for Endpoint {
     }
 }
 
-/// The state machine of a group of which only the elections matter.
+/// A state machine without state, for tests in which only a group's elections matter.
 pub(crate) struct NoState;
 
 impl StateMachine for NoState {

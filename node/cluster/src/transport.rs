@@ -77,7 +77,7 @@ impl Transport {
 
 impl Network for Transport {
     /// Ranks a target by how far its node id comes after this node's id. So each node prefers the node with the next
-    /// id, which spreads the work evenly. Distant nodes come last.
+    /// id, which spreads the work evenly. Nodes whose link is down, relayed or slow come last.
     fn rank(&self, target: Target) -> u64 {
         self.node_of(target).map_or(u64::MAX, |node| {
             let after_own = node.wrapping_sub(self.peers.own()) & (u64::MAX >> 1);

@@ -85,7 +85,7 @@ impl View {
         self.tenants.quota_epoch(&self.limits)
     }
 
-    /// Whether a tenant's whole limit of series has been granted to shards.
+    /// Whether a tenant has a series limit, and all of that limit has been granted to shards as quota.
     pub fn used_up(&self, tenant: &str) -> bool {
         let limit = self.limit(&MAX_SERIES, tenant);
         limit > 0 && self.tenants.leased(tenant) >= limit
@@ -150,8 +150,8 @@ impl CurrentView {
         self.get().ok_or_else(forming)
     }
 
-    /// Waits until `wanted` is true of the view, for `limit` at most. This is needed because a node learns of a change
-    /// in the meta group a moment after it is made.
+    /// Waits until `wanted` is true of the view, or until the timeout `limit` has passed. This is needed because a node
+    /// learns of a change in the meta group a moment after the change is made.
     pub async fn learn(&self, limit: Duration, wanted: impl Fn(&View) -> bool) {
         let _ = tokio::time::timeout(limit, self.until(wanted)).await;
     }
@@ -174,7 +174,7 @@ impl CurrentView {
         view.map_or_else(|| RemovalClock::new(wall_ms), |view| view.removal_clock(wall_ms))
     }
 
-    /// Notifies whenever the view was replaced.
+    /// Returns a receiver that is notified whenever the view is replaced.
     pub fn subscribe(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }

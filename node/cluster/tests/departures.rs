@@ -1,5 +1,5 @@
-//! Tests how a replica is closed and erased after the meta state takes it from its node, with a real log and a real
-//! database.
+//! Tests how a replica is closed and erased after the meta state stops assigning it to its node. The tests use a real
+//! log and a real database.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -139,7 +139,8 @@ impl Network for Loopback {
     }
 }
 
-/// Changes the meta state, as a move of the replica would. The initial voter stays the same.
+/// Changes the meta state so that `replica` is the shard's voter, as a move would. The shard's initial voter stays the
+/// same.
 fn give_shard(states: &watch::Sender<Arc<MetaState>>, replica: ReplicaId) {
     states.send_modify(|state| {
         let cluster = Arc::make_mut(state).cluster.as_mut().unwrap();

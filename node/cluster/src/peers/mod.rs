@@ -172,8 +172,8 @@ pub struct Peers {
     shortages: RwLock<BTreeMap<u64, Shortage>>,
     /// The nodes whose release neither reports shortages nor respects the shortages of other nodes.
     without_shortages: RwLock<BTreeSet<u64>>,
-    /// The groups whose leaders have reported that they commit nothing, each with the leader's node and the time of the
-    /// report.
+    /// The stalled groups, whose leaders have reported that they commit nothing. Each value is the leader's node and
+    /// the time of the report.
     stalls: RwLock<BTreeMap<GroupId, (u64, Instant)>>,
     level: AtomicU32,
     /// The highest format level that all nodes support, as the bootstrapping node has found it.
@@ -195,7 +195,7 @@ pub struct Peers {
     meta_leader: AtomicU64,
     /// The incarnation number of this process.
     incarnation: OnceLock<u64>,
-    /// The last claim on this node.
+    /// The last claim by a member of another cluster that this node belongs to that cluster.
     claim: RwLock<Option<Claim>>,
 }
 
@@ -304,7 +304,7 @@ impl Peers {
         }
     }
 
-    /// Notes what `node` says that it runs.
+    /// Records the release that `node` says it runs.
     pub fn note_release(&self, node: u64, version: &str, highest_level: u32) {
         if let Some(peer) = self.table.write().get_mut(&node) {
             peer.release = Some(Release {
@@ -314,7 +314,7 @@ impl Peers {
         }
     }
 
-    /// What `node` runs, if it ever responded.
+    /// Returns the release that `node` runs, or `None` if the node has never responded.
     pub fn release(&self, node: u64) -> Option<Release> {
         if node == self.own {
             return Some(Release {
@@ -325,7 +325,8 @@ impl Peers {
         self.table.read().get(&node)?.release.clone()
     }
 
-    /// Returns the highest format level that every node supports. An error names a node that doesn't respond.
+    /// Returns the highest format level that every member supports. Fails if a member doesn't respond, and names that
+    /// member in the error.
     pub fn common_level(&self) -> Result<u32, String> {
         let others = self.others();
         for &node in &others {
@@ -369,7 +370,7 @@ impl Peers {
         }
     }
 
-    /// Whether `node` responded lately.
+    /// Whether `node` is this node, or has responded within `REACHABLE_WITHIN`.
     pub fn reachable(&self, node: u64) -> bool {
         node == self.own || self.responded_within(node, REACHABLE_WITHIN)
     }
@@ -381,7 +382,7 @@ impl Peers {
         }
     }
 
-    /// Whether `node` responded lately, but without its data.
+    /// Whether `node` is reachable, and has said that it belongs to no cluster, which means that it has no data.
     pub fn is_empty(&self, node: u64) -> bool {
         self.reachable(node) && self.table.read().get(&node).is_some_and(|peer| peer.is_empty)
     }

@@ -7,8 +7,8 @@ use quorate_sorting::Order as _;
 
 use super::Peers;
 
-/// A hash of each setting or file that must be equal on all nodes, by its name in warnings, such as "the section
-/// kafka".
+/// A hash of each setting or file that must be equal on all nodes. The key is the name that warnings use, such as "the
+/// section kafka".
 pub type LocalSetup = BTreeMap<String, u64>;
 
 impl Peers {
@@ -43,7 +43,7 @@ impl Peers {
         })
     }
 
-    /// A sentence for each part of the setup in which members differ.
+    /// Returns a warning for each setting or file in which members differ.
     pub fn setup_warnings(&self) -> Vec<String> {
         let table = self.table.read();
         let mut parts: BTreeMap<&str, BTreeMap<u64, Vec<u64>>> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! What each node says that it is short of.
+//! The shortages of disk space or memory that each node has reported.
 
 use quorate_api::Shortage;
 

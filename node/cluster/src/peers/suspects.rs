@@ -20,7 +20,7 @@ impl Suspects {
         }
     }
 
-    /// Waits until a new suspect is added. It stays a suspect until it is [cleared](Self::clear).
+    /// Waits until a new peer is added to the suspects. A peer stays a suspect until it is [cleared](Self::clear).
     pub(crate) async fn added(&self) {
         self.added.notified().await;
     }

@@ -98,7 +98,8 @@ fn a_missing_peer_is_looked_for_at_all_its_addresses_and_a_configured_one_is_pre
     peers.note_relayed_address(&advertised("newer:1", 5));
     peers.note_relayed_address(&advertised("older:1", 4));
     assert_eq!(peers.addresses_to_try(2), ["configured:1", "newer:1", "meta:1"]);
-    // With a new disk, a node counts from the beginning.
+    // An address that the node itself reports replaces one with a higher start count, because a node with a new disk
+    // counts its starts from 1 again.
     peers.note_address(advertised("own:1", 1));
     assert_eq!(
         peers.advertised_addresses(&peers.missing()),

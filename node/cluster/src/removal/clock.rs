@@ -4,11 +4,12 @@ use quorate_fault::mutant;
 use serde::{Deserialize, Serialize};
 
 const HOUR_MS: i64 = 3_600_000;
-/// For how long the cluster has to run before it accepts a step of the wall clock.
+/// How long the cluster has to run before the removal time follows a jump of the wall clock.
 pub const REMOVAL_HOLD_MS: i64 = 24 * HOUR_MS;
 /// The shortest time between two entries of `RemovalClock::candidates`, which bounds their number.
 const CANDIDATE_INTERVAL_MS: i64 = HOUR_MS;
-/// After a restart, it is normal for the removal time to be up to this far behind the wall clock. That is not reported.
+/// The delay of the removal time behind the wall clock that is normal after a restart. A delay up to this limit isn't
+/// reported.
 const MAX_NORMAL_DELAY_MS: i64 = HOUR_MS;
 
 /// The clock by which data expires. Its time, the removal time, advances with elapsed time, and is never later than the
@@ -146,7 +147,7 @@ mod tests {
             }
         }
 
-        /// Starts with a clock that is `error_ms` ahead, and runs for some minutes.
+        /// Boots with a wall clock that is `error_ms` ahead, and runs for `minutes`.
         fn run(&mut self, error_ms: i64, minutes: i64) {
             self.clock.advance(self.true_ms + error_ms, 0);
             for _ in 0..minutes {
@@ -212,7 +213,7 @@ mod tests {
     }
 
     proptest! {
-        /// Each wrong period has several boots with different errors, and lasts less than a day.
+        /// Each period with a wrong clock has several boots with different clock errors, and lasts less than a day.
         #[test]
         fn the_removal_time_never_passes_the_true_time(
             periods in prop::collection::vec((

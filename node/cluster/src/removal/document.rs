@@ -44,7 +44,8 @@ impl StoredClock {
         })
     }
 
-    /// Starts to count elapsed time, or keeps counting if `previous` is the same revision.
+    /// Starts to count elapsed time. If `previous` is the same revision of the document, the count continues from
+    /// `previous` instead.
     pub(crate) fn follow(&self, previous: Option<&StoredClock>) {
         let same = previous.filter(|other| (other.revision, &other.clock) == (self.revision, &self.clock));
         let seen_at = same.and_then(|other| other.seen_at.get().copied());
@@ -68,8 +69,9 @@ impl StoredClock {
         self.clock.wall_ms().saturating_sub(wall_ms) > MAX_CLOCK_LAG_MS
     }
 
-    /// Whether `current` has to be stored. A step back of the wall clock is stored at once. Otherwise a later jump
-    /// ahead would count as a continuation of the jump that was just corrected.
+    /// Whether `current` has to be stored. That is the case if the save interval has passed, if holding back removal
+    /// has begun or ended, or if the wall clock has stepped back. A step back is stored at once, because a later jump
+    /// ahead would otherwise count as a continuation of the jump that was just corrected.
     pub(crate) fn is_outdated_by(&self, current: &RemovalClock) -> bool {
         let interval = if current.is_holding() {
             HOLDING_SAVE_INTERVAL
@@ -82,7 +84,8 @@ impl StoredClock {
     }
 }
 
-/// The change that replaces the clock in `documents`.
+/// Returns the change that replaces the clock in `documents`. It applies only if the document's revision is still the
+/// same.
 pub(crate) fn replacement(documents: &Documents, clock: &RemovalClock) -> DocumentChange {
     // Numbers can always be encoded.
     let body = framed::encode(MAGIC, VERSION, clock).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The cluster's removal time: data leaves the disk by elapsed time, not by the wall clock (CLK-2).
+//! The cluster's removal time: data is removed from disk by elapsed time, not by the wall clock (CLK-2).
 
 mod clock;
 mod document;

@@ -20,17 +20,17 @@ use super::Room;
 
 /// How often the free space is read.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// The interval while at least [`AMPLE_BYTES`] are free beyond the reserve.
+/// The interval between readings while at least [`AMPLE_BYTES`] are free beyond the reserve.
 const AMPLE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The interval while a compaction writes into the reserve.
+/// The interval between readings while a compaction writes into the reserve.
 const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_millis(2);
-/// The free space beyond the reserve from which checks may be rarer. A node writes less than this within
+/// The free space beyond the reserve above which the disk is checked less often. A node writes less than this within
 /// [`AMPLE_CHECK_INTERVAL`].
 const AMPLE_BYTES: u64 = 2 << 30;
 /// The floor is the reserve divided by this, and at most [`MAX_FLOOR_BYTES`].
 const RESERVE_PER_FLOOR_BYTE: u64 = 4;
 const MAX_FLOOR_BYTES: u64 = 256 << 20;
-/// The last free bytes of the disk are kept for the journal. Neither a flush nor a compaction may use them.
+/// The free space that is always kept for the journal. Neither a flush nor a compaction may use it.
 const JOURNAL_BYTES: u64 = 4 << 20;
 /// The log of one group may take `1 / HEADROOM_PER_LOG_BYTE` of the free space above the reserve, and always at least
 /// [`MIN_LOG_BYTES`]. So the logs don't fill a small disk, and the reserve is large enough to flush them.
@@ -171,8 +171,9 @@ impl DiskSpace {
         self.is_below_reserve() && self.above_floor_bytes() == Some(0)
     }
 
-    /// Returns the amount of free space at which a compaction that begins now has to stop. A compaction may always use
-    /// half of the free space, because compacting may be the only way to free more.
+    /// Returns the amount of free space at which a compaction that begins now has to stop. A compaction may use half of
+    /// the free space even if that goes below the floor, because compacting may be the only way to free more. It may
+    /// never use the last `JOURNAL_BYTES`.
     pub fn compaction_floor_bytes(&self) -> u64 {
         let floor_of = |reading: Reading| reading.floor_bytes().min(reading.free_bytes / 2);
         JOURNAL_BYTES.max(self.reading().map_or(0, floor_of))

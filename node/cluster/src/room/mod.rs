@@ -3,9 +3,9 @@
 //!
 //! A group accepts data while a majority of its voters has room. A node without any room stops storing the entries of
 //! the groups that work without it, as if it were down. If a group needs that node for a majority, the group's leader
-//! accepts no new data. The node then stores the remaining kinds of entries: deletions, limits and the time by which
-//! data expires (FUL-1, FUL-2). The node also catches up with a group whose other replicas have shrunk, because
-//! catching up frees its own space too.
+//! accepts no new data. The node then still stores the other kinds of entries: deletions, limits and the time by which
+//! data expires (FUL-1, FUL-2). The node also catches up with a group whose other replicas have become smaller through
+//! a deletion or an expiry, because catching up frees its own space too.
 
 mod disk;
 mod shortage;
@@ -49,7 +49,7 @@ pub struct RoomContext {
     pub kinds: Vec<KindSpec>,
 }
 
-/// Decides which data is taken, from the shortages of this node and of its peers.
+/// Decides which data this node accepts, based on its own shortages and those of its peers.
 #[derive(Default)]
 pub struct Room {
     disk: DiskSpace,
@@ -93,13 +93,15 @@ impl Room {
         self.disk.is_below_reserve() || self.memory().is_some_and(MemoryBudget::is_exhausted)
     }
 
-    /// Returns the error with which `group` refuses data, if shortages are a cause.
+    /// If shortages keep `group` from having a majority of voters with room, returns the error with which the group
+    /// refuses data.
     pub fn refusal(&self, group: GroupId) -> Option<ApiError> {
         let shortfall = self.shortfall(group)?;
         Some(shortfall.refusal(&self.describe(group)))
     }
 
-    /// Returns the error for a group whose leader says that it commits nothing at all, if shortages are a cause.
+    /// Returns the error for a stalled group, whose leader says that it commits nothing at all. Returns `None` if
+    /// shortages aren't a cause.
     pub fn stall(&self, group: GroupId) -> Option<ApiError> {
         let shortfall = self.shortfall(group)?;
         Some(shortfall.stall(&self.describe(group)))
@@ -114,8 +116,8 @@ impl Room {
         self.refusal_of_shards().map_or(Ok(()), Err)
     }
 
-    /// Returns the refusal of the first shard that takes no data. One such shard is enough to fail a write, because
-    /// most writes have samples for every shard.
+    /// Returns the error of the first shard that refuses data, if any. One such shard is enough to fail a write,
+    /// because most writes have samples for every shard.
     pub fn refusal_of_shards(&self) -> Option<ApiError> {
         let context = self.context.get()?;
         if !self.is_any_node_short(context) {
@@ -175,15 +177,16 @@ impl Room {
         *self.shrunk_groups.lock() = groups;
     }
 
-    /// Whether this node may catch up with `group` to free disk space. The entries that precede the removal may not fit
-    /// on the disk. So the node stops catching up when only half of the reserve is left, which keeps space for a
-    /// snapshot.
+    /// Whether this node may catch up with `group` in order to apply a deletion or an expiry that frees disk space. The
+    /// entries that precede that removal may not fit on the disk. So the node stops catching up when only half of the
+    /// reserve is left, which keeps space for a snapshot.
     fn may_fetch_removal(&self, group: GroupId) -> bool {
         let has_memory = !self.memory().is_some_and(MemoryBudget::is_exhausted);
         has_memory && self.disk.has_half_of_reserve() && self.shrunk_groups.lock().contains(&group)
     }
 
-    /// Whether this node stores commands of this size that the leader of `group` has sent.
+    /// Whether this node stores `bytes` of commands that the leader of `group` has sent. If the node doesn't follow the
+    /// group, the bytes are charged to `GRACE_BYTES`.
     pub fn takes_entries(&self, group: GroupId, bytes: usize) -> bool {
         if !self.is_exhausted() {
             self.renew_grace();
@@ -224,7 +227,8 @@ impl Room {
         Some(shrinking_bytes.max(self.disk.headroom_bytes()?))
     }
 
-    /// Whether this node has a shortage, and `group` may have no majority without it.
+    /// Whether `group` needs this node to store its entries despite the node's shortage, because it may have no
+    /// majority without this node.
     fn is_needed(&self, group: GroupId) -> bool {
         let Some(context) = self.context.get() else {
             return false;
@@ -235,8 +239,8 @@ impl Room {
         };
         let peers = &context.peers;
         let own = context.peers.own();
-        // Check for voters of an earlier release, because as leaders they would keep proposing data despite the
-        // shortage.
+        // The node doesn't count as needed if a voter runs an earlier release. As leader, that voter would keep
+        // proposing data despite the shortage.
         let may_get_data = info.serving().any(|voter| peers.ignores_shortages(voter.node));
         let votes = info.serving().any(|voter| voter.node == own);
         let is_short = self

@@ -16,7 +16,8 @@ pub(super) struct Shortfall {
 }
 
 impl Shortfall {
-    /// Returns the error for a write to the group with this name. It names each node, its resource, and a remedy.
+    /// Returns the error for a write to the group named `group`. The message names each node, the resource that it
+    /// lacks, and a remedy.
     pub(super) fn refusal(&self, group: &str) -> ApiError {
         let mut remedies = Vec::new();
         if !self.absent.is_empty() {

@@ -44,7 +44,7 @@ enum Action {
 /// The placement and the other facts that decide which replicas this node keeps.
 struct KeptReplicas<'a> {
     view: &'a View,
-    /// The first replica id that this meta state doesn't know. Ids from here on were allotted later.
+    /// The first replica id that this meta state doesn't know. This id and all higher ids were allotted later.
     next_replica: ReplicaId,
     /// This node's replica of the meta group. It is the first replica that a node gets, so any replica with a lower id
     /// dates from before this node came back empty.
@@ -118,7 +118,7 @@ impl Departures {
         matches!(self.replicas.get(&replica), Some(Stage::Open))
     }
 
-    /// Takes the next step with each replica that is leaving. Returns `true` if no replica is leaving.
+    /// Advances each leaving replica by one stage, where that is possible. Returns `true` if no replica is leaving.
     pub(crate) async fn follow(
         &mut self,
         view: &View,
@@ -145,7 +145,7 @@ impl Departures {
         !self.replicas.iter().any(leaves)
     }
 
-    /// Finds what earlier runs left on the disk.
+    /// Finds the replicas that earlier runs of this node left on the disk. The disk is searched only once.
     async fn search(&mut self) -> io::Result<()> {
         if self.searched {
             return Ok(());

@@ -22,7 +22,8 @@ use crate::view::View;
 
 /// The pause before opening a replica is retried.
 const RETRY: Duration = Duration::from_secs(5);
-/// How often the leader is asked whether a replica has left, and its erasure is continued.
+/// How often the supervisor checks on a leaving replica: it asks the leader whether the replica has left, and continues
+/// the erasure.
 const DEPARTURE_TICK: Duration = Duration::from_secs(1);
 /// The head start of a new group's preferred leader. The other initial voters wait this long before they start an
 /// election.
@@ -30,7 +31,7 @@ const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The dependencies of the supervisor.
 pub struct SupervisorContext {
-    /// Opens, closes and erases replicas. The supervisor keeps its view up to date.
+    /// Opens, closes and erases replicas. The supervisor keeps the host's view up to date.
     pub host: GroupHost,
     /// The nodes.
     pub peers: Arc<Peers>,
@@ -40,7 +41,7 @@ pub struct SupervisorContext {
     pub meta: MetaReplica,
 }
 
-/// Keeps the open replicas as the meta state wants them.
+/// Opens and removes replicas, so that this node holds those that the meta state assigns to it.
 pub struct Supervisor {
     context: SupervisorContext,
     departures: Departures,

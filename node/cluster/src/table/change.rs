@@ -1,8 +1,8 @@
 //! Changes of rows, as they are stored in the log.
 //!
-//! A change that is too large for one entry is compressed and cut into parts. Each part is stored as a row of its own,
-//! so that flushes and snapshots carry it. The entry with the last part unpacks them all, so the change is applied as a
-//! whole or not at all.
+//! A change that is too large for one entry is *staged*: it is compressed and cut into parts. Each part is stored as a
+//! row of its own, so that flushes and snapshots carry it. The entry with the last part unpacks them all, so the change
+//! is applied as a whole or not at all.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,7 +18,7 @@ pub type Rows = BTreeMap<Bytes, Bytes>;
 
 const MAGIC: &[u8; 4] = b"QWCH";
 const PLAIN: u8 = 1;
-/// The version of a change that unpacks staged changes. It is written from format level 6 on.
+/// The format version of a change that unpacks staged changes. It is written from format level 6 on.
 const UNPACKING: u8 = 2;
 /// The prefix of the keys of staged parts. No other key of a table may begin with it.
 pub const STAGED: &[u8] = &[0];
@@ -51,7 +51,8 @@ impl Row {
 /// The payload of an entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Change {
-    /// The number of the state that the change was made from.
+    /// The number of the table's state that the change is based on. The change is refused if the table has changed
+    /// since.
     pub from: u64,
     /// The rows that the change sets and deletes.
     pub rows: Vec<Row>,

@@ -1,4 +1,5 @@
-//! The rows of a table in the database: `prefix replica[8 BE] 0` for the head, `prefix replica[8 BE] 1 key` for a row.
+//! Stores the rows of a table in the database. The key of a replica's `Head` is `prefix replica[8 BE] 0`, and the key
+//! of a row is `prefix replica[8 BE] 1 key`.
 
 use std::io;
 use std::sync::Arc;
@@ -48,7 +49,7 @@ impl Disk {
         }
     }
 
-    /// The replicas that have rows of a table.
+    /// Returns the replicas that have stored rows of the table `spec`.
     pub(super) fn replicas(db: &Db, spec: &TableSpec) -> io::Result<Vec<ReplicaId>> {
         replicas_under(db, spec.prefix)
     }
@@ -62,7 +63,7 @@ impl Disk {
         io::Error::new(io::ErrorKind::InvalidData, what)
     }
 
-    /// Calls `visit` with every key of the replica, without its prefix, and the value.
+    /// Calls `visit` with each key and value of the replica. The key is passed without the replica's prefix.
     fn scan(&self, mut visit: impl FnMut(&[u8], &[u8]) -> io::Result<()>) -> io::Result<()> {
         let from = IteratorMode::From(&self.prefix, Direction::Forward);
         for entry in self.db.iterator_cf(&meta_family(&self.db)?, from) {

@@ -107,7 +107,8 @@ impl Table {
         self.0.inner.lock().unflushed_bytes
     }
 
-    /// Writes the state durably. Returns the index up to which the log may be purged.
+    /// Writes the state durably. Returns the index up to which the log may be purged, or `None` if no entry has been
+    /// applied yet.
     pub fn flush(&self) -> io::Result<Option<u64>> {
         let _turn = self.0.storing.lock();
         let (head, rows, before) = {

@@ -1,11 +1,13 @@
-//! A replicated table: values by key, in a Raft group of their own. It is for state that is too large for the meta group.
+//! A replicated table: values by key, in a Raft group of their own. It is for state that is too large for the meta
+//! group.
 //!
-//! The leader alone decides what rows mean, before it proposes a [`Change`]. A replica only checks that the change was
-//! made from the newest state, so replicas of different versions can't come to different states. A leader that was
-//! replaced without noticing does no harm. Either the new leader has already changed the state, and the old leader's
-//! change is refused, or the new leader will read the state with that change in it.
+//! Only the leader interprets the rows, which it does before it proposes a [`Change`]. A replica only checks that the
+//! change is based on the newest state, so replicas of different versions can't diverge. A leader that was replaced
+//! without noticing does no harm. Either the new leader has already changed the state, and the old leader's change is
+//! refused, or the new leader will read the state with that change in it.
 //!
-//! All rows are in memory. A feature describes its table with a [`TableSpec`] and gives the node a [`TableKind`] of it.
+//! All rows are in memory. A feature describes its table with a [`TableSpec`], and registers a [`TableKind`] for it
+//! with the node.
 
 mod change;
 mod disk;

@@ -1,4 +1,5 @@
-//! Snapshots of the table. The first piece holds the number of the state, and all other pieces are lists of rows.
+//! Snapshots of a table. A snapshot is sent in *pieces*. The first piece holds the number of the state, and all other
+//! pieces are lists of rows.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -31,7 +31,7 @@ use crate::peer_service::PeerService;
 /// Makes the kind under test, for the database of a node.
 pub(crate) type NewKind = fn(Arc<Db>) -> Arc<dyn GroupKind>;
 
-/// What a feature gets from its node.
+/// One node of a testbed, with the services that a feature gets from a real node.
 pub struct Node {
     /// The log, the open replicas and the placement.
     pub host: GroupHost,

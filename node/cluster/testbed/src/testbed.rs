@@ -90,14 +90,14 @@ impl Testbed {
         self.machines[index(id)].refuse_connections();
     }
 
-    /// Starts a node that was killed. It needs its [handler](Node::serve) again.
+    /// Starts a node that was killed. The test has to register the node's [handler](Node::serve) again.
     pub async fn restart(&mut self, id: u64) {
         assert!(!self.node(id).is_running(), "node {id} runs");
         self.machines[index(id)].stop_refusing().await;
         self.nodes[index(id)] = self.start_node(id).await;
     }
 
-    /// The nodes whose replica of the meta group runs.
+    /// Returns the nodes whose replica of the meta group is running.
     fn informed(&self) -> impl Iterator<Item = &Node> {
         let is_informed = |node: &&Node| node.host.log.group(META_GROUP, node.meta.replica).is_ok();
         self.nodes.iter().filter(is_informed)
@@ -214,7 +214,7 @@ impl Testbed {
     /// Waits until `group` has no move, and its members match its placement. In a stepped testbed, it takes the steps
     /// itself.
     pub async fn settle(&self, group: GroupId) {
-        /// The limit is higher than any move needs, even if some steps are repeated after a fault.
+        /// The maximum number of steps. It is more than any move needs, even if some steps are repeated after a fault.
         const MAX_STEPS: usize = 20;
         for _ in (0..MAX_STEPS).filter(|_| self.layout.is_stepped) {
             self.advance(group).await;

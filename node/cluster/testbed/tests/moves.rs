@@ -30,7 +30,7 @@ static TABLE: TableSpec = TableSpec {
     ignores_shortages: false,
     leader_lease: Duration::ZERO,
 };
-/// A write to a node that is killed meanwhile is given up after this time.
+/// The timeout of a write. It ends a write to a node that was killed meanwhile.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of steps in a move: add, promote, hand over, switch, finish and remove.
 const STEPS: usize = 6;
@@ -173,8 +173,8 @@ impl Cluster {
         );
     }
 
-    /// Checks that every node takes writes, that each replica has all acknowledged keys, and that no stray replica is
-    /// left.
+    /// Checks that every running node accepts writes, that each replica has all acknowledged keys, and that no node
+    /// stores a replica that the placement lacks.
     async fn check(&self) {
         self.bed.settle(GROUP).await;
         let before = self.load.acknowledged.lock().len();
@@ -228,7 +228,7 @@ enum Victim {
     MetaLeader,
 }
 
-/// Makes one move for each step, and kills the victim before that step.
+/// Runs one move for each of the `STEPS` steps. In each move, the victim is killed before a different step.
 async fn kill_at_each_step(victim: Victim) {
     let mut cluster = Cluster::start(4, 3, true).await;
     for steps in 0..STEPS {
@@ -347,7 +347,7 @@ async fn time_to_revert(mut reconciler: MembershipReconciler<NodeContext>) -> Du
     began.elapsed()
 }
 
-/// Kills the target just after its promotion, and expects the group to end up with the voters that it had.
+/// Kills the target of a move just after its promotion, and expects the group to end up with its original voters.
 async fn lose_the_promoted_target(copies: u32) {
     let mut cluster = Cluster::start(u64::from(copies.max(2)) + 1, copies, true).await;
     let leader = cluster.bed.leader(GROUP).await.id();
@@ -521,8 +521,8 @@ async fn a_change_that_was_decided_for_an_earlier_membership_is_refused() {
     cluster.stop().await;
 }
 
-/// A leader steps down permanently when it offers its leadership to another replica. If the leader is the only voter by
-/// then, no leader is ever elected again.
+/// A leader steps down permanently when it offers its leadership to another replica. If the leader were the only voter
+/// by then, no leader would ever be elected again. So the transfer must be refused.
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_not_offered_to_a_replica_that_is_losing_its_vote() {
     let cluster = Cluster::start(3, 2, true).await;
