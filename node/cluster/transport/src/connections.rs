@@ -1,4 +1,4 @@
-//! The connections of the gRPC port as tonic takes them, and the limit on their number.
+//! Adapts the connections of the gRPC port for tonic, and enforces the limit on their number.
 
 use std::io;
 use std::pin::Pin;
@@ -20,7 +20,7 @@ use tower::{Layer, Service};
 
 use crate::guard::is_guarded;
 
-/// How long a new connection may take until it is secured.
+/// The timeout for the TLS handshake of a new connection.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of connections that have finished their TLS handshake and wait to be served.
 const READY: usize = 16;
@@ -80,7 +80,7 @@ pub(super) struct Io {
     info: ConnectionInfo,
 }
 
-/// What requests know of their connection.
+/// The information about a connection that is attached to each of its requests.
 #[derive(Clone)]
 pub(super) struct ConnectionInfo {
     connection: Arc<Connection>,
@@ -102,8 +102,8 @@ impl AsyncRead for Io {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         if self.closing.as_mut().poll(context).is_ready() {
-            // Report the end of the stream, as if the client had closed it. The connection is idle, so nobody waits for
-            // anything.
+            // The connection was evicted. Report the end of the stream, as if the client had closed it. Only idle
+            // connections are evicted, so no request is interrupted.
             return Poll::Ready(Ok(()));
         }
         Pin::new(&mut self.socket).poll_read(context, buffer)

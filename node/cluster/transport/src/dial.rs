@@ -1,4 +1,4 @@
-//! Connections to other nodes, secured like those of the ports.
+//! Dials other nodes, with the same TLS configuration that the node's ports use.
 
 use std::io;
 use std::pin::Pin;

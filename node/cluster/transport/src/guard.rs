@@ -16,7 +16,8 @@ use tower::{Layer, Service};
 
 /// The path prefix of the internal services. Methods that are added to them are guarded too.
 const INTERNAL: &str = "/quorate.internal.";
-/// The method that verifies a pass. It responds only with yes or no, and has to be callable before the caller is known.
+/// The method that verifies a *pass*, the random value with which a node proves its identity if it has no certificate.
+/// The method responds only with yes or no, and has to be callable before the caller is authenticated.
 const VOUCH: &str = "/quorate.internal.v1.Peer/Vouch";
 /// The services for nodes that aren't members yet, and for members whose address isn't known. They check their callers
 /// themselves.
@@ -54,7 +55,7 @@ impl Guard {
     }
 }
 
-/// What a caller says of itself.
+/// The identity that a caller claims in its headers.
 struct Headers {
     node: Option<u64>,
     pass: Option<u128>,

@@ -32,9 +32,9 @@ pub use relay::{MAX_TUNNELS, RelayService};
 const DRAIN: Duration = Duration::from_millis(200);
 /// The idle time after which a client gets an HTTP/2 ping. Each ping wakes both sides.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
-/// The number of calls that a client may cancel before this node has accepted them. Beyond that, h2 closes the
-/// connection. Timeouts at a paused node would reach h2's default of 20, and closing the connection would end the Raft
-/// streams too.
+/// The maximum number of calls that a client may cancel before this node has accepted them. Beyond that, h2 closes the
+/// connection. While a node is paused, the calls that time out would exceed h2's default of 20, and closing the
+/// connection would end the Raft streams too.
 const MAX_CANCELLED_CALLS: usize = 1_024;
 
 /// The access control in front of all services. It is boxed, because with a type parameter the server would be compiled

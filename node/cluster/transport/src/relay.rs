@@ -64,7 +64,7 @@ async fn write_frames(mut frames: Streaming<TunnelFrame>, mut writer: impl Async
 /// The service that relays connections for the other members.
 pub struct RelayService {
     peers: Arc<Peers>,
-    /// `None` if this node relays nothing.
+    /// One permit for each tunnel that this node may relay, or `None` if relaying is disabled.
     tunnels: Option<Arc<Semaphore>>,
 }
 

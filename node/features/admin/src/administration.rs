@@ -60,7 +60,7 @@ pub struct Administration {
 }
 
 impl Administration {
-    /// Returns the Raft handle of a group, if this node has an open replica of it.
+    /// Returns the Raft handle of a group, if this node has a replica that serves the group.
     fn local_group(&self, group: u32) -> Option<Group> {
         self.replicas.get(group).map(|replica| replica.group().clone())
     }
@@ -154,7 +154,8 @@ impl Administration {
     }
 
     async fn checksums(&self, wanted: Vec<u32>) -> Result<Vec<GroupChecksum>, ApiError> {
-        // Released clients request no particular group, and assume that every group in the response is a shard.
+        // Clients of earlier releases request no particular group, and assume that every group in the response is a
+        // shard.
         let is_wanted = |group: u32| wanted.contains(&group) || wanted.is_empty() && is_shard(group);
         let mut open = self.replicas.with_successors();
         open.dedup_by_key(|replica| replica.id());

@@ -1,5 +1,5 @@
-//! Statistics on the series on this node. If the cluster has more nodes than copies of the data, a node holds only some
-//! of the shards.
+//! Statistics about the series on this node. If the cluster has more nodes than its replication factor, a node holds
+//! only some of the shards.
 
 use std::sync::Arc;
 
@@ -12,7 +12,8 @@ use quorate_storage::{self as storage, Shard, Sizes, StorageError};
 const ENDED_MS: i64 = 60 * 60 * 1000;
 /// How far back the search for churn goes.
 const CHURN_MS: i64 = 24 * 60 * 60 * 1000;
-/// The maximum bytes of chunks that are read from all shards together. The newest block of each shard is always read.
+/// The maximum bytes of chunks that are read from all shards together. The newest block of each shard is read even if
+/// it exceeds this limit.
 const CHUNK_BYTES_MAX: u64 = 256 << 20;
 
 /// Counts the active series of a tenant. This blocks while it visits every series and label. A shard's writes wait

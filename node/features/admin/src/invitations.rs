@@ -18,7 +18,7 @@ use quorate_runtime::{Clock as _, SystemClock};
 use tokio::sync::Mutex;
 
 const LIFETIME_MS: i64 = 60 * 60 * 1_000;
-/// How many addresses an invitation names.
+/// The maximum number of member addresses that an invitation names.
 const MAX_ADDRESSES: usize = 3;
 const MAX_ZONE_BYTES: usize = 253;
 /// The timeout for this node's replica of the meta group to catch up.
@@ -52,7 +52,7 @@ fn is_loopback(address: &str) -> bool {
     HostPort::parse(address).is_ok_and(|address| address.is_loopback())
 }
 
-/// The names for a node's certificate.
+/// Returns the host names for a node's certificate.
 fn hosts(node: &NodeInfo) -> Result<Vec<String>, ApiError> {
     let grpc = HostPort::parse(&node.grpc).map_err(|why| refused(format!("grpc_advertise: {why}")))?;
     let http = HostPort::parse(&node.http).map_err(|why| refused(format!("http_advertise: {why}")))?;
@@ -153,8 +153,8 @@ impl Invitations {
         }
     }
 
-    /// Returns the addresses of the nodes that respond. If the new node needs a certificate, only nodes that can sign
-    /// one are included.
+    /// Returns the addresses of up to `MAX_ADDRESSES` nodes that respond. If the new node needs a certificate, only
+    /// nodes that can sign one are included.
     fn addresses(&self) -> Result<Vec<String>, ApiError> {
         let peers = &self.audit.peers;
         let admits = |node: &NodeInfo| {

@@ -81,7 +81,7 @@ pub(super) async fn set(
     let shards: Vec<u32> = view.get().map(|v| v.shards().collect()).unwrap_or_default();
     let deadline = Instant::now() + timeout;
     let spread = commands.spread_limits(shards.into_iter(), tenant, deadline);
-    // The limits are set even if this fails. A shard without a leader gets them once it has one.
+    // The limits are set even if this fails. A shard without a leader gets the limits when it has elected one.
     spread.await.map_err(|e| {
         let what = format!("the limits are set, but not in force everywhere yet: {e}");
         ApiError::new(e.code, what)
@@ -157,7 +157,8 @@ pub async fn warn_of_unused_limits(
     }
 }
 
-/// Whether the view shows the changes. It never will if another client has changed the same limits since.
+/// Whether the view shows the wanted changes. This never becomes true if another client has changed the same limits
+/// since.
 fn has(view: &View, wanted: &LimitChanges) -> bool {
     let own = wanted.tenant.as_deref().map(|tenant| view.tenants.own(tenant));
     wanted.changes.iter().all(|(name, value)| match &own {

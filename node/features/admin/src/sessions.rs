@@ -12,7 +12,7 @@ use quorate_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 const VERSION: u8 = 1;
-/// The most sessions that one person can have. A further sign-in ends the oldest.
+/// The maximum number of sessions of one person. A further sign-in ends the oldest session.
 const MAX_SESSIONS: usize = 10;
 /// Each sign-in removes the documents of up to this many people whose sessions have all expired.
 const SWEPT_PER_SIGN_IN: usize = 2;
@@ -96,7 +96,8 @@ fn change_of(subject: &str, body: Option<DocumentBody>, expected: u64) -> Docume
     }
 }
 
-/// Applies `edit` to the sessions of a person, and returns by how much the number of sessions has dropped.
+/// Applies `edit` to the sessions of a person with compare-and-set, and retries after a conflict. Returns by how much
+/// the number of sessions has dropped.
 async fn change(
     store: &DocumentStore,
     subject: &str,

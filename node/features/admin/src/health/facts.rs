@@ -10,8 +10,8 @@ use quorate_cluster::{LinkState, LinkStatus};
 use quorate_fault::mutant;
 use quorate_proto::v1::{BackupStatus, MembershipStatus};
 
-/// How long a link has to be down before it is certain that the link has failed and not the node. Until then the node
-/// may be dead, because a peer's report of its links stays valid for 6 s even if the peer has died.
+/// How long a link has to be down before it is certain that the link has failed, rather than the node at its end. Until
+/// then the node may be dead, because a peer's report of its links stays valid for 6 s even if the peer has died.
 const STALE_LINKS: Duration = Duration::from_secs(7);
 
 /// What one node knows at one moment.

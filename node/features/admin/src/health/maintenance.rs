@@ -27,8 +27,8 @@ pub(super) fn problems(facts: &Facts<'_>) -> Vec<Problem> {
     found
 }
 
-/// Reports a credential that has to be replaced. Nothing has failed yet, so this doesn't hold up scripts that wait for
-/// a healthy cluster.
+/// Reports a credential that has to be replaced. The severity is only `Info`, so that the problem doesn't block scripts
+/// that wait for a healthy cluster.
 fn expiring(
     Expiring {
         expires_ms,
@@ -104,8 +104,8 @@ fn membership(facts: &Facts<'_>, status: &MembershipStatus) -> Vec<Problem> {
         .collect();
     let setup = |text: &String| warning(Kind::Setup, "The setup of the nodes needs a change.", text, "");
     found.extend(status.warnings.iter().map(setup));
-    // Don't report the plan's obstacles while a node doesn't respond, because the plan lacks that node's replicas. The
-    // real problem is that node, or the link to it.
+    // Don't report blocked moves while a node is down, because the plan of moves lacks that node's replicas. The real
+    // problem is that node, or the link to it.
     if status.members.iter().any(|member| !member.up) {
         return found;
     }

@@ -23,7 +23,7 @@ pub(crate) use facts::Facts;
 /// far from a hundred others has two hundred slow links.
 const MAX_PROBLEMS_OF_A_KIND: usize = 20;
 
-/// The health of the cluster.
+/// Assesses the health of the cluster.
 pub(crate) fn assess(facts: &Facts<'_>) -> ClusterHealth {
     let up = facts.up_nodes();
     let leaders = groups::leaders(facts, &up);
@@ -51,8 +51,8 @@ pub(crate) fn assess(facts: &Facts<'_>) -> ClusterHealth {
     }
 }
 
-/// Keeps the first `MAX_PROBLEMS_OF_A_KIND` of each run of problems with the same kind and severity, and replaces the
-/// others with a count.
+/// Limits the number of problems. Of adjacent problems with the same kind and severity, the first
+/// `MAX_PROBLEMS_OF_A_KIND` are kept, and the others are replaced by one problem that counts them.
 fn limited(problems: &[Problem]) -> Vec<Problem> {
     let mut kept = Vec::new();
     for alike in problems.chunk_by(|a, b| (a.kind, a.severity) == (b.kind, b.severity)) {

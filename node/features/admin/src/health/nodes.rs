@@ -156,8 +156,9 @@ fn reported(node: u64, report: &NodeReport, committed: &BTreeMap<u32, u64>) -> V
     found
 }
 
-/// Reports the sources that nodes can't read. A node with more failing sources than another avoids leadership. Sources
-/// that fail on all nodes are reported as one problem.
+/// Reports the discovery and Kafka sources that nodes can't read. Sources that fail on all nodes are reported as one
+/// problem. Each node that has more failing sources than another gets a problem of its own. Such a node also avoids
+/// leadership.
 fn failing_sources(facts: &Facts<'_>, up: &BTreeSet<u64>) -> Vec<Problem> {
     let advice = "The node's log names each source and its error. For discovery, see also:";
     let with_command = |problem: Problem| Problem {

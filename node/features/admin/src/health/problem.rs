@@ -3,7 +3,7 @@
 use quorate_proto::v1::Problem;
 use quorate_proto::v1::problem::{Kind, Severity};
 
-/// The most items that a sentence lists. A longer list ends with the number of the remaining items.
+/// The maximum number of items that a sentence lists. A longer list ends with the number of the remaining items.
 const MAX_LISTED: usize = 8;
 
 pub(super) fn new(kind: Kind, severity: Severity, summary: String, advice: &str) -> Problem {

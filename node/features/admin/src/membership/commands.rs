@@ -12,7 +12,8 @@ use quorate_fault::mutant;
 use quorate_proto::ErrorCode;
 use quorate_proto::v1::{PlanMovesRequest, SetNodeRequest, SetSettingsRequest};
 
-/// The longest maintenance window. Every window must end, because a forgotten one would turn off healing for its node.
+/// The longest maintenance window. Every window must end, because the replicas of a node in a forgotten window would
+/// never be rebuilt elsewhere.
 const MAX_MAINTENANCE_DAYS: u64 = 30;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -72,8 +73,8 @@ pub(super) fn applied(cluster: Cluster, commands: &[MemberCommand]) -> Result<Cl
     supported(state.cluster)
 }
 
-/// Returns the nodes that `command` newly drains or removes. A repeated command has no such nodes, so it isn't refused
-/// while the moves are blocked.
+/// Returns the nodes that `command` newly drains or removes. The caller refuses a command if the moves off these nodes
+/// are blocked. A repeated command has no such nodes, so it is never refused for that reason.
 pub(super) fn drained_by(command: &MemberCommand, state_of: impl Fn(u64) -> NodeState) -> Vec<u64> {
     let MemberCommand::SetState { nodes, state } = command else {
         return Vec::new();
@@ -86,7 +87,7 @@ pub(super) fn drained_by(command: &MemberCommand, state_of: impl Fn(u64) -> Node
     nodes.iter().copied().filter(is_new).collect()
 }
 
-/// The commands whose effect a plan shows.
+/// Returns the commands that `request` describes, so that a plan can show their effect.
 pub(super) fn for_plan(request: PlanMovesRequest) -> Vec<MemberCommand> {
     let states = [
         (request.undrain, NodeState::Active),

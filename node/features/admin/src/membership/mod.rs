@@ -39,8 +39,8 @@ pub struct Membership {
     pub planner: Arc<Planner>,
 }
 
-/// Waits until this node has applied every change that was committed before the call, and returns the index of the last
-/// change.
+/// Waits until this node has applied every change of the meta state that was committed before the call, and returns the
+/// index of the last change.
 pub(crate) async fn catch_up(meta: &MetaReplica) -> Result<u64, ApiError> {
     let failed = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
     let index = meta.group.read_index(READ_TIMEOUT).await;

@@ -24,7 +24,7 @@ pub(super) struct NodeFacts {
     pub omits_groups: bool,
 }
 
-/// What the verdict is derived from.
+/// The facts from which the risk to each group is derived.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Facts {
     /// The nodes that would be stopped.
@@ -60,7 +60,7 @@ enum Flaw {
 }
 
 impl Facts {
-    /// Sets [`Facts::committed`] from the present reports.
+    /// Sets [`Facts::committed`] from the reports in `nodes`.
     pub(super) fn note_committed(&mut self) {
         for replica in self.nodes.values().flat_map(|node| &node.replicas) {
             let index = self.committed.entry(replica.group).or_default();
@@ -144,8 +144,9 @@ impl Facts {
         })
     }
 
-    /// Whether `from` can reach `to` well enough for an election. A link that is down works only through a relay that
-    /// keeps running, and a link whose round trip is too long doesn't count.
+    /// Whether `from` can reach `to` well enough for an election. A link that is down counts only if its relay isn't
+    /// among the stopped nodes, and a link whose round trip is too long doesn't count. An unknown link counts as
+    /// working.
     fn connects(&self, from: u64, to: u64) -> bool {
         let Some(link) = self.links.iter().find(|link| (link.from, link.to) == (from, to)) else {
             return true;
@@ -172,8 +173,8 @@ impl Facts {
         let mut replicas = facts.replicas.iter().filter(|replica| replica.group == group);
         if facts.omits_groups && group != META_GROUP && !is_shard(group) && replicas.clone().next().is_none()
         {
-            // The node doesn't report this group, so its readiness stands in. A node becomes ready when all of its
-            // voters have caught up.
+            // The node doesn't report this group, so its readiness is used instead. A node becomes ready when all of
+            // its voters have caught up.
             return (!facts.is_ready).then_some(Flaw::NotReady);
         }
         let Some(voter) = replicas.find(|replica| replica.state != "learner" && !replica.lacks_vote) else {
@@ -187,7 +188,7 @@ impl Facts {
         (lag > 0 && !mutant!("stop_check_counts_lagging_voter")).then_some(Flaw::Behind(lag))
     }
 
-    /// Whether a replica that is otherwise reliable has yet to apply what was committed.
+    /// Whether some voter of the group at risk is reliable, except that it has yet to apply committed entries.
     pub(super) fn waits_for_entries(&self, risk: &GroupAtRisk) -> bool {
         let is_behind = |node: &u64| matches!(self.flaw(risk.group, *node), Some(Flaw::Behind(_)));
         risk.voters.iter().any(is_behind)

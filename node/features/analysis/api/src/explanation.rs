@@ -76,7 +76,9 @@ struct SeriesResult {
     results: [Option<f64>; 4],
 }
 
-/// Reads the result of [`query`]: its samples, with `None` for a native histogram, and its warnings and infos.
+/// Builds the explanations from the result of [`query`]. In `samples`, `None` stands for a native histogram. `notes`
+/// are the query's warnings and infos. At most `limit` series are returned, or all if `limit` is 0, with the largest
+/// absolute score first.
 pub fn explanations(
     samples: impl Iterator<Item = (Labels, Option<f64>)>,
     notes: impl Iterator<Item = String>,

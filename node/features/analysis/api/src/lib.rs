@@ -1,4 +1,5 @@
-//! The interface between frontends and the analyzer. Results are the JSON of the HTTP API, which the commands read too.
+//! The interface between the frontends and the analysis feature. The result types are serialized as the JSON of the
+//! HTTP API, which the CLI reads too.
 
 pub mod advise;
 pub mod diagnose;

@@ -17,14 +17,14 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, NAME, show_second};
 
 /// The usual names of alerts that are meant to fire always.
 const HEARTBEATS: [&str; 3] = ["Watchdog", "DeadMansSwitch", "InfoInhibitor"];
-/// The number of points in the history at which a rule's expression is evaluated. For a week, that is one per hour. The
-/// evaluation is needed because the rule may be newer than the history.
+/// The number of points in the examined period at which a rule's expression is evaluated. For a week, that is one per
+/// hour. The evaluation is needed because the rule may not have existed for the whole period.
 const STEPS: i64 = 168;
 /// How many rules that never fired are examined for each requested line of advice.
 const RULES_PER_LINE: usize = 3;
 
-/// The prefixes of the standard rules' runbook links. They point to a node, or in releases up to 0.7.0 to the files of
-/// the package.
+/// The prefixes of the runbook links in the standard rules. The links point to a node, or, in releases up to 0.7.0, to
+/// the files of the package.
 const STANDARD_RUNBOOKS: [&str; 2] = [
     "{{ $externalURL }}/runbooks?page=",
     "file:///usr/share/doc/quorate/",
