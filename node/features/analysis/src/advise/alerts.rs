@@ -149,7 +149,7 @@ pub(super) async fn check_never_firing(run: &mut AdviceRun<'_>, rules: &Rules) -
     Ok(())
 }
 
-/// The metrics that a rule names.
+/// Returns the metrics that a rule's expression selects by name.
 fn metrics(parsed: &ParsedRule) -> BTreeSet<String> {
     let names = Read::of_expr(&parsed.expr)
         .into_iter()
@@ -180,7 +180,8 @@ async fn ever_holds(run: &AdviceRun<'_>, parsed: &ParsedRule) -> Result<bool, Ap
 fn never_firing(run: &AdviceRun<'_>, parsed: &ParsedRule, missing: &[String]) -> Advice {
     let history = run.history();
     let location = &parsed.location;
-    // The evidence speaks of the expression and not of the alert, because the rule may be newer than the history.
+    // The evidence refers to the expression and not to the alert, because the rule may not have existed for the whole
+    // examined period.
     let mut evidence = format!("Its expression holds at none of {STEPS} steps in the last {history}.");
     let action = if missing.is_empty() {
         let first = parsed.expr.selectors().next();

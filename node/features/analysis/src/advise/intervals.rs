@@ -27,13 +27,14 @@ use super::uses::COUNTING;
 const MAX_INTERVAL_MS: i64 = 60_000;
 /// The number of scrape intervals that a range, and the lookback, must span to survive a failed scrape.
 const INTERVALS_PER_RANGE: i64 = 4;
-/// How many jobs are examined, starting with those that have the most samples.
+/// The maximum number of jobs that are examined, starting with those that have the most samples.
 const MAX_JOBS: usize = 20;
 const TARGETS_PER_JOB: usize = 3;
 const MAX_SAMPLES_PER_TARGET: usize = 2_000_000;
 /// The minimum time that a series' samples in the last hour must span for the series to be judged.
 const MIN_SPAN_MS: i64 = HOUR_MS * 3 / 4;
-/// The largest interpolation error that goes unnoticed, as a share of the range of a series' values.
+/// The largest error that is tolerated when a sample is interpolated from its neighbours, as a share of the range of a
+/// series' values.
 const MAX_ERROR: f64 = 0.01;
 const MIN_SMOOTH_PERCENT: usize = 95;
 
@@ -156,8 +157,8 @@ impl<'a> Job<'a> {
         self.targets.iter().map(samples).sum::<u64>() * (DAY_MS / self.interval_ms / 2) as u64
     }
 
-    /// Compares the series of a few targets. Returns how many series are smooth and how many were compared, or `None`
-    /// if most series are too new.
+    /// Tests the series of a few targets with `is_smooth`. Returns how many series are smooth and how many were tested,
+    /// or `None` if at least half of the series are too new to be tested.
     async fn compare(&self, run: &AdviceRun<'_>) -> Result<Option<(usize, usize)>, ApiError> {
         let working: Vec<&ScrapeTarget> = self.targets.iter().filter(|target| samples(target) > 0).collect();
         let mut smooth = 0;
@@ -202,7 +203,8 @@ impl<'a> Job<'a> {
     }
 }
 
-/// Whether every second sample would be enough. Returns `None` if the series is too short to tell.
+/// Whether a series is *smooth*, which means that every second sample would be enough. Returns `None` if the series is
+/// too short to tell.
 fn is_smooth(samples: &SampleColumns) -> Option<bool> {
     let points: Vec<(i64, f64)> = samples.iter().filter(|(_, value)| value.is_finite()).collect();
     if points.last()?.0 - points.first()?.0 < MIN_SPAN_MS || points.len() < 3 {
@@ -224,7 +226,7 @@ fn is_smooth(samples: &SampleColumns) -> Option<bool> {
     }))
 }
 
-/// Whether a selector may match series with one of these `job` labels and names.
+/// Whether a selector may match series whose `job` label is in `jobs` and whose name is in `metrics`.
 fn may_select(selector: &VectorSelector, jobs: &BTreeSet<&str>, metrics: &BTreeSet<String>) -> bool {
     let mut of_job = selector.matchers.iter().filter(|matcher| matcher.name() == "job");
     let is_other = |read: &Read| matches!(read, Read::Metric(name) if !metrics.contains(name));

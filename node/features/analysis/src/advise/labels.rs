@@ -21,7 +21,7 @@ use super::run::{AdviceRun, COMPLETE, DAY_MS, HOUR_MS, metrics_selector, quoted,
 use super::snippets::{self, AGGREGATION_MS};
 use super::sources::Origin;
 
-/// How many metrics are examined for each kind of advice, starting with the largest.
+/// The maximum number of metrics that are examined for each kind of advice, starting with the largest.
 const MAX_EXAMINED: usize = 1_000;
 
 /// Checks the metrics one by one.
@@ -259,7 +259,7 @@ impl Checker<'_> {
         })
     }
 
-    /// Returns the sentences that say who else might notice the change.
+    /// Returns the sentences that say which users of the metric might notice the change.
     fn readers(&self, family: &Family) -> String {
         let uses = &self.inventory.uses;
         let mut text = match family.metrics.iter().find_map(|metric| uses.of_metric(metric)) {
@@ -287,7 +287,7 @@ async fn series_since(run: &AdviceRun<'_>, selector: &str, start_ms: i64) -> Res
     Ok(set)
 }
 
-/// Metrics that must keep the same labels.
+/// A metric family: metrics that must keep the same labels, such as the `_bucket`, `_count` and `_sum` of a histogram.
 #[derive(Debug, PartialEq, Eq)]
 struct Family {
     metrics: Vec<String>,

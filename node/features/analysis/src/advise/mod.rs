@@ -45,10 +45,11 @@ const QUEUE: QueueOptions = QueueOptions {
     max_waiting_per_tenant: Bound::fixed(1),
     ..QueueOptions::new("advice", "requests for advice")
 };
-/// How long a report waits for this node to store its latest reads. Most advice doesn't need those reads.
+/// How long a report waits for this node to store its record of the metrics that queries have lately read. Most advice
+/// doesn't need that record.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Gives advice, and stores what this node's queries read.
+/// Gives advice, and records which metrics this node's queries read.
 pub struct Adviser {
     context: Context,
     apis: Arc<OnceLock<Apis>>,
@@ -76,7 +77,7 @@ impl Adviser {
     }
 
     /// Lists the data that could be dropped, scraped less often or moved. A part of the report that can't be finished
-    /// in time becomes a warning. If no advice is left at all, the request fails instead.
+    /// in time becomes a warning. If that leaves the report without any advice, the request fails instead.
     pub async fn advise(&self, mut caller: Caller, params: AdviseParams) -> Result<Report, ApiError> {
         params.check()?;
         let starting = || ApiError::new(ErrorCode::Starting, "this node is still starting; retry");
@@ -182,8 +183,8 @@ fn timed_out() -> ApiError {
 /// were well.
 fn conclude(mut report: Report, unanswered: Option<ApiError>, is_late: bool) -> Result<Report, ApiError> {
     if let Some(error) = unanswered.filter(|_| report.advice.is_empty()) {
-        // After the deadline the error becomes a timeout, because a write that runs out of time reports a missing
-        // quorum.
+        // After the deadline, the error is replaced by a timeout. A write that runs out of time reports a missing
+        // quorum, which would be misleading here.
         return Err(if is_late { timed_out() } else { error });
     }
     report
@@ -192,8 +193,8 @@ fn conclude(mut report: Report, unanswered: Option<ApiError>, is_late: bool) -> 
     Ok(report)
 }
 
-/// Returns a warning if the history is not shorter than the retention. The samples from before the history have then
-/// expired, so waiting won't help.
+/// Returns a warning if the requested history, the period that the advice examines, is at least as long as the
+/// retention. The samples from before that period have then expired, so waiting for more data won't help.
 fn beyond_retention(history_ms: i64, limits: &LimitsInForce) -> Option<String> {
     let mut all = limits.limits.iter();
     let retention = all.find(|one| one.limit.name == RETENTION.name)?;

@@ -1,5 +1,5 @@
-//! Loads the records that all nodes have stored of a tenant's reads, and works out the period for which those records
-//! are complete.
+//! Loads the *reads* of a tenant: the records, stored by all nodes, of which metrics the tenant's queries have read. It
+//! also works out the period for which those records are complete.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -33,7 +33,7 @@ pub(super) struct Period {
 
 impl Observed {
     /// Loads the tenant's stored reads. The periods are loaded before the reads, because nodes store them in the
-    /// opposite order.
+    /// opposite order. So every read within a loaded period is loaded too.
     pub(super) async fn read(run: &AdviceRun<'_>) -> Result<Observed, ApiError> {
         let internal = |what: String| ApiError::new(ErrorCode::Internal, what);
         // The details of an error are hidden, because they could name the metrics of other tenants.
@@ -98,7 +98,8 @@ impl Observed {
     }
 }
 
-/// Returns the period in which the reads of every node were recorded.
+/// Returns the period in which the reads of every node were recorded. Fails if a member has never stored its reads, or
+/// hasn't done so lately.
 fn common(periods: &BTreeMap<u64, Period>, members: &[u64], now_ms: i64) -> Result<Period, String> {
     let mut common = Period {
         since_ms: 0,

@@ -1,8 +1,8 @@
-//! Stores what this node's queries have read, as series of a hidden tenant.
+//! Stores which metrics this node's queries have read. These *reads* are stored as series of a hidden tenant.
 //!
 //! After it has stored the reads, the observer also stores the time since which it has missed no read. That time is
-//! reset whenever reads may have been lost: after a crash, and when a node leaves. An orderly stop loses nothing,
-//! because the next start resumes from a file.
+//! reset whenever reads may have been lost: after a crash, when a node leaves, and when there is no room to track
+//! another tenant. An orderly stop loses nothing, because the next start resumes from a file.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -68,8 +68,9 @@ struct Coverage {
 }
 
 impl Coverage {
-    /// Advances `since_ms` past every possible loss of reads (a node has left, or there was an overflow), and returns
-    /// it.
+    /// Advances `since_ms` past every possible loss of reads, and returns it. Reads may be lost when a node leaves the
+    /// cluster, and when `Usage` has no room to track another tenant. `overflow_ms` is the last time at which it had no
+    /// room.
     fn update(&mut self, members: BTreeSet<u64>, overflow_ms: Option<i64>, now_ms: i64) -> i64 {
         if !self.members.is_subset(&members) {
             self.since_ms = self.since_ms.max(now_ms);
@@ -164,8 +165,8 @@ impl Observer {
 
     /// Stores every read until now.
     pub(super) async fn store(&self, deadline: Instant) -> Result<(), ApiError> {
-        // The room of all shards counts, because these series have no `job` or `instance`, and so are spread evenly
-        // over the shards.
+        // The series capacity of all shards counts, because the series that hold the reads have no `job` or `instance`,
+        // and so are spread evenly over the shards.
         let room = self.context.documents.series_per_node()? / SHARE_OF_SERIES;
         self.usage
             .limit_entries(usize::try_from(room).unwrap_or(usize::MAX));

@@ -12,19 +12,20 @@ use super::run::NAME;
 
 /// The labels that are never removed, because they say what a series means or which target it comes from.
 const ESSENTIAL: [&str; 5] = [NAME, "le", "quantile", "job", "instance"];
-/// The fewest series that a removal must save. A smaller saving isn't worth a change.
+/// The minimum number of series that a removal must save. A smaller saving isn't worth a change.
 const MIN_SERIES: usize = 100;
 /// The minimum number of values of a label that is proposed for removal. A label with fewer values is usually a
 /// deliberate dimension, such as a status code.
 pub(super) const MIN_VALUES: usize = 50;
-/// How many labels are tried, alone and together, starting with those that have the most values.
+/// The maximum number of labels that are tried, alone and together, starting with those that have the most values.
 const MAX_TRIED_LABELS: usize = 4;
 /// The memory limit for the series of one metric. It fits a million series with 12 removable labels, one of which has a
 /// different value in every series.
 const MAX_BYTES: usize = 128 << 20;
 /// The approximate memory that a set needs for each distinct pair of label name and value.
 const PAIR_BYTES: usize = 16;
-/// How many low bits of a word hold the hash. The bits above them hold the number of the label.
+/// A *word* is a `u64` that stands for one label name and value. This many low bits hold their hash, and the bits above
+/// them hold the number of the label.
 const HASH_BITS: u32 = 48;
 
 /// A set of series. It stores hashes of their labels, which take a fraction of the memory of the labels themselves.
@@ -47,7 +48,7 @@ struct Label {
 }
 
 impl SeriesSet {
-    /// Fails with [`ErrorCode::QueryLimit`] if the set is full.
+    /// Adds a series. Fails with [`ErrorCode::QueryLimit`] if the set is full.
     pub(super) fn add(&mut self, series: &Labels) -> Result<(), ApiError> {
         let bytes = size_of_val(&self.words[..]) + PAIR_BYTES * self.pairs.len();
         if bytes >= MAX_BYTES || self.labels.len() + series.len() > usize::from(u16::MAX) {
@@ -86,7 +87,7 @@ impl SeriesSet {
     }
 
     /// Finds the label whose removal saves the most series, among the labels for which `accepts` is true. If no single
-    /// label saves enough, the result may remove several together.
+    /// label saves enough, the result may remove several together. Returns `None` if that doesn't save enough either.
     pub(super) fn removal(&self, accepts: impl Fn(&str) -> bool) -> Option<Removal> {
         let labels = self.labels.iter().map(|(name, label)| (name.as_str(), *label));
         let mut labels: Vec<_> = labels
@@ -137,7 +138,7 @@ pub(super) struct Removal {
     pub left: usize,
 }
 
-/// Whether a label had at least twice as many values in a day as it has now.
+/// Whether a label is in `current`, and has at least twice as many values in `of_day`, the series of the last day.
 pub(super) fn is_changing(label: &str, of_day: &SeriesSet, current: &SeriesSet) -> bool {
     (1..=of_day.values(label) / 2).contains(&current.values(label))
 }
@@ -188,7 +189,7 @@ mod tests {
             Some(("pod".into(), 2))
         );
         assert_eq!(changing(&[("code", 2), ("pod", 301)], 602), None);
-        // Here the code is the only label that halves the series by itself.
+        // Here `code` is the only label whose removal alone halves the series.
         let together = [("code", 2), ("ip", 301), ("pod", 301)];
         assert_eq!(changing(&together, 20), Some(("ip pod".into(), 2)));
         assert_eq!(changing(&[("code", 2), ("instance", 301)], 20), None);

@@ -71,7 +71,7 @@ impl ParsedRule {
     }
 
     /// Returns what the rule's expression and templates may read. A template builds its queries only when the alert
-    /// fires, so each of its words counts as a metric.
+    /// fires, so they aren't known here. Instead, each word of a template that contains `query` counts as a metric.
     fn reads(&self) -> Vec<Read> {
         let templates = self.rule.labels.values().chain(self.rule.annotations.values());
         let words = templates.filter(|text| text.contains("query")).flat_map(|text| {

@@ -1,4 +1,5 @@
-//! One request for advice: its reads, and the report so far.
+//! The state of one request for advice: helpers for its queries, and the report so far. The request's *history* is the
+//! period before now that the advice examines.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -20,12 +21,13 @@ use quorate_series::{Labels, STALE_NAN_BITS, show_time_ms};
 pub(super) const NAME: &str = "__name__";
 pub(super) const HOUR_MS: i64 = 60 * 60 * 1_000;
 pub(super) const DAY_MS: i64 = 24 * HOUR_MS;
-/// The most selectors in one read, because the regular expressions of a request share one limit.
+/// The maximum number of selectors in one read. It is needed because the regular expressions of a request share one
+/// limit.
 const SELECTORS_PER_READ: usize = 20;
 /// The maximum number of series that are processed on the async worker. Processing more takes milliseconds, so that
 /// work moves off the worker.
 const QUICK_SERIES: usize = 500;
-/// The most names that a warning lists.
+/// The maximum number of names that a warning lists.
 const MAX_LISTED: usize = 5;
 
 /// The options of every read. Advice must not be based on stale or partial data.
@@ -106,7 +108,7 @@ impl<'a> AdviceRun<'a> {
         self.now_ms - self.params.history_ms
     }
 
-    /// A command line for this tenant. `words` must be quoted already.
+    /// Returns a `quorate` command line for this tenant. `words` must already be quoted for the shell.
     pub(super) fn command(&self, words: &str) -> String {
         match &*self.caller.tenant {
             DEFAULT_TENANT => format!("quorate {words}"),
@@ -235,8 +237,8 @@ impl<'a> AdviceRun<'a> {
         Ok((count, found.report.shards.iter().map(|read| read.shard).collect()))
     }
 
-    /// Whether a metric had samples in the hour before the history began. `one` may be any series of the metric, and is
-    /// tried first.
+    /// Whether a metric had samples in the hour before the history began. `one` is any one series of the metric, if
+    /// known. That series is checked first, because it is the cheapest to read.
     pub(super) async fn is_old(&self, metric: &str, one: Option<&Labels>) -> Result<bool, ApiError> {
         let of_one = one.map(|labels| {
             let matchers = labels
@@ -318,7 +320,7 @@ impl Cycle {
     }
 }
 
-/// The first few names, and how many others there are.
+/// Joins the first `MAX_LISTED` names, and appends how many others there are.
 pub(super) fn listed(names: &[String]) -> String {
     let mut list = names[..names.len().min(MAX_LISTED)].join(", ");
     if names.len() > MAX_LISTED {

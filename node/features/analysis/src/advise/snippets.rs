@@ -107,8 +107,9 @@ fn endpoint(Monitor { kind, name, endpoint }: &Monitor<'_>) -> String {
     )
 }
 
-/// Returns a comment line that warns about scrapes whose series can't be distinguished from pushed series. `names_jobs`
-/// is false for advice to drop a metric, because that advice has separate snippets for those jobs.
+/// Returns a YAML comment line that warns about scrapes whose series can't be distinguished from pushed series, or an
+/// empty string if there are none. `names_jobs` says whether the line names the configured jobs among them. It is false
+/// for advice to drop a metric, because that advice has separate snippets for those jobs.
 fn caveat(sources: &Sources, names_jobs: bool) -> String {
     let jobs = sources.jobs_like_senders().filter(|_| names_jobs);
     let mut scrapers: Vec<String> = jobs.map(|job| format!("the job {}", quoted(job))).collect();

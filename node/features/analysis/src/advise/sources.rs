@@ -32,7 +32,7 @@ pub(super) struct Sources {
     /// The jobs of the tenant's scrape configuration. The value says whether a job's series may end up with a different
     /// `job` label.
     configured: BTreeMap<String, bool>,
-    /// The targets by their label `job`.
+    /// The targets, keyed by the value of their `job` label.
     targets: BTreeMap<String, Targets>,
     /// The jobs whose series may lose the labels of their target, and so can be recognized only by their timestamps.
     /// The keys are the scrape interval and the phase (the offset within the interval) of the jobs' targets.
@@ -43,7 +43,7 @@ pub(super) struct Sources {
     recorded: BTreeMap<String, Vec<Cycle>>,
 }
 
-/// The targets that have one value of the label `job`.
+/// The targets that share the same value of the label `job`.
 #[derive(Default)]
 struct Targets {
     jobs: BTreeSet<String>,
@@ -165,7 +165,8 @@ impl Sources {
         self.cleaning.may_aggregate(metric)
     }
 
-    /// Whether a new aggregation rule would replace the series of `origin`, instead of only adding its results to them.
+    /// Whether a new aggregation rule would replace the series of `origin`. Otherwise those series would still be
+    /// stored, and the rule would only add its results.
     pub(super) fn can_aggregate(&self, origin: &Origin) -> bool {
         origin.jobs.is_empty() && !origin.has_native_histograms && self.cleaning.keeps_input() != Some(true)
     }

@@ -147,7 +147,8 @@ async fn advise(
     Ok(())
 }
 
-/// Returns where the metric's series come from, or `None` if the metric is younger than the history.
+/// Returns where the metric's series come from, or `None` if the metric still receives samples but didn't exist when
+/// the history began.
 async fn origin_if_old(
     run: &AdviceRun<'_>,
     sources: &Sources,

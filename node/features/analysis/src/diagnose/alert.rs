@@ -18,7 +18,7 @@ use super::signal::{matcher, selector, selector_of};
 const ALERT_NAME: &str = "alertname";
 /// How long after its end an alert is still found.
 const HISTORY_HOURS: i64 = 24;
-/// The most other alerts that a message names.
+/// The maximum number of other alerts that a message names.
 const MAX_NAMED: usize = 3;
 
 /// Identifies the alert that a request refers to.
@@ -68,7 +68,7 @@ impl AlertLabels {
     }
 }
 
-/// An alert that the request may refer to. The one that sorts first is chosen.
+/// An alert that the request may refer to. Of several such alerts, the one that sorts first is chosen.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Choice {
     order: (bool, i64),

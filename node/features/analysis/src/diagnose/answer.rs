@@ -93,7 +93,7 @@ fn of_change(change: &Change, timing: &str) -> String {
     format!("{} {event}, {timing}.", shortened(&measure))
 }
 
-/// The service of a series, with its pod or instance.
+/// Describes the service of a series and its pod or instance, as far as its labels name them.
 fn owner_of(metric: &BTreeMap<String, String>) -> Option<String> {
     let labels = labels_of(metric)?;
     let services = services(&labels);

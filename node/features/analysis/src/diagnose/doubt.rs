@@ -13,11 +13,11 @@ pub(super) enum Missing {
     Series,
     /// The series ended long before the diagnosed time.
     Ended(i64),
-    /// The series is constant.
+    /// The series is constant, so it has no change.
     Change,
     /// The series has too few points from before the diagnosed time.
     History(i64),
-    /// The series has shown only noise since its start, which was within the searched range.
+    /// The series began within the searched range, at the given time, and has shown only noise since then.
     ClearChangeSince(i64),
     /// The series shows only noise.
     ClearChange,

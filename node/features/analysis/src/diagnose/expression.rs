@@ -9,7 +9,7 @@ use super::meaning::{self, NAME};
 use super::signal::matcher;
 use crate::related;
 
-/// The most quantities of one expression that are tried.
+/// The maximum number of quantities of one expression that are tried.
 const MAX_QUANTITIES: usize = 4;
 /// The maximum height of an expression tree that `Quantity::narrowed` accepts. The limit is needed because that
 /// function is recursive.
@@ -79,7 +79,7 @@ fn call_of(expr: &Expr) -> Option<(&str, &Expr)> {
     }
 }
 
-/// Returns a range in milliseconds, or 0 if it is computed.
+/// Returns a range in milliseconds, or 0 if the range is an expression rather than a constant.
 fn millis(range: &DurationValue) -> i64 {
     match range {
         DurationValue::Millis(millis) => *millis,
@@ -126,7 +126,7 @@ impl Quantity {
         }
     }
 
-    /// Whether it is bad news that the quantity has a value at all, as with `count(up == 0)` or a ratio of errors.
+    /// Whether the mere presence of a value indicates a failure, as with `count(up == 0)` or a ratio of errors.
     pub(super) fn counts_failures(&self) -> bool {
         let matchers = self.expr.selectors().flat_map(|selector| &selector.matchers);
         let mut names = matchers.filter(|matcher| matcher.name() == NAME);
@@ -161,7 +161,8 @@ impl Quantity {
     }
 
     /// Returns the quantity with matchers for `labels` added to all of its selectors. The result may be a different
-    /// series, so the caller has to evaluate it to find out.
+    /// series, so the caller has to evaluate it to find out. Returns `None` if the expression isn't an instant vector,
+    /// or is nested deeper than `MAX_NARROWED_HEIGHT`.
     pub(super) fn narrowed(&self, labels: &Labels) -> Option<Quantity> {
         if self.expr.height() > MAX_NARROWED_HEIGHT || self.expr.value_type() != ValueType::Vector {
             return None;

@@ -13,8 +13,8 @@ use super::{meaning, shape};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Basis {
     Values,
-    /// The subject's values, and 0 where it has none: `count(up == 0)` and the rate of a new counter have none before
-    /// an incident.
+    /// The subject's values, and 0 where it has no value. For example, `count(up == 0)` and the rate of a new counter
+    /// have no values before an incident.
     ValuesOrZero,
     /// 1 where the subject exists, and 0 where it doesn't. Filling in values would be wrong, because a pod that doesn't
     /// exist doesn't have a latency of 0.
@@ -48,7 +48,7 @@ pub(super) fn points(series: &MatrixSeries, grid: Grid) -> Vec<f64> {
     values
 }
 
-/// Looks at the series of one quantity.
+/// Searches the series of one quantity for the change to explain.
 pub(super) struct Finder {
     grid: Grid,
     time_ms: i64,

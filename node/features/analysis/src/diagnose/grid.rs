@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use quorate_series::{STALE_NAN_BITS, SampleColumns};
 
-/// The most points that are compared of each series.
+/// The maximum number of points at which series are compared.
 pub(super) const MAX_POINTS: usize = 240;
 /// The largest usable value. Larger values count as missing, because the sums of their squares would overflow.
 pub(super) const MAX_MAGNITUDE: f64 = 1e100;
@@ -18,7 +18,8 @@ pub(super) struct Grid {
 }
 
 impl Grid {
-    /// At most `max_points` times that end at `end_ms`. The step is a multiple of `interval_ms`.
+    /// Returns a grid of at most `max_points` times between `start_ms` and `end_ms`, whose last time is `end_ms`. The
+    /// step is a multiple of `interval_ms`.
     pub(super) fn covering(start_ms: i64, end_ms: i64, interval_ms: i64, max_points: usize) -> Grid {
         let intervals = ((end_ms - start_ms) / interval_ms).max(0) as usize;
         let stride = (intervals + 1).div_ceil(max_points);
@@ -39,7 +40,7 @@ impl Grid {
         self.time_ms(self.len - 1)
     }
 
-    /// Returns the first point at or after a time, or the last point if there is none.
+    /// Returns the index of the first point at or after `time_ms`, or of the last point if there is no such point.
     pub(super) fn index_of(&self, time_ms: i64) -> usize {
         let elapsed_ms = (time_ms - self.start_ms).max(0).unsigned_abs();
         (elapsed_ms.div_ceil(self.step_ms.unsigned_abs()) as usize).min(self.len - 1)
@@ -82,7 +83,7 @@ impl Grid {
         self.windows(&samples.timestamps, hold_ms).map(newest).collect()
     }
 
-    /// 1 where the series exists, and 0 where it doesn't.
+    /// Returns, for each point, 1 if the series exists, 0 if it doesn't, and NaN if that is unknown.
     pub(super) fn presence(&self, samples: &SampleColumns, hold_ms: i64) -> Vec<f64> {
         let windows = self.windows(&samples.timestamps, hold_ms).enumerate();
         let presence = windows.map(|(index, window)| match samples.values[window].last() {

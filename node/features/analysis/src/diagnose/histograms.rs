@@ -11,9 +11,9 @@ use super::signal::{Measure, Signal, Statistic};
 
 /// The quantiles that are compared.
 const RANKS: [f64; 2] = [0.5, 0.95];
-/// The most memory for the rates of classic histograms and summaries. It holds about 150,000 of their series.
+/// The memory limit for the rates of classic histograms and summaries. About 150,000 of their series fit.
 pub(super) const MAX_FAMILY_BYTES: usize = 128 << 20;
-/// The approximate memory that a piece needs beyond its rates and labels.
+/// The approximate memory that a `Piece` needs beyond its rates and labels.
 const PIECE_OVERHEAD_BYTES: usize = 64;
 
 /// The role of a series within its classic histogram or summary.
@@ -74,7 +74,7 @@ pub(super) struct Family {
     lacks_pieces: bool,
 }
 
-/// Collects the pieces of families, which arrive in any order and from any shard.
+/// Collects the pieces of classic histograms and summaries. The pieces arrive in any order and from any shard.
 pub(super) struct Families {
     by_labels: HashMap<Labels, Family>,
     free_bytes: usize,
@@ -121,7 +121,7 @@ impl Families {
         }
     }
 
-    /// Takes the complete families.
+    /// Removes all families, and returns those from which no piece was left out.
     pub(super) fn take(&mut self) -> Vec<(Labels, Family)> {
         self.by_labels
             .drain()

@@ -7,7 +7,8 @@ use super::query::{Reading, Selection};
 use super::variables::Variables;
 use crate::advise::run::NAME;
 
-/// Returns what each query of the dashboard may read, and the labels that the dashboard needs in all of those metrics.
+/// Returns what each query of the dashboard may read. The second result holds what applies to all queries, such as the
+/// labels that the dashboard needs in all of their metrics.
 pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
     let queries = dashboard.queries();
     let variables = Variables::new(&queries.variables);
@@ -38,8 +39,9 @@ pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
             _ => Reading::of(query.text, &variables),
         };
         if query.is_foreign {
-            // Keep only the names, because the selectors in LogQL's braces select no metrics. Names still count,
-            // because a data source plugin of an unknown type may use PromQL.
+            // The query is for a data source that isn't known to use PromQL. Keep only the metric names, because the
+            // selectors in LogQL's braces select no metrics. Names still count, because a data source plugin of an
+            // unknown type may use PromQL.
             reading
                 .selections
                 .retain(|(selection, _)| matches!(selection, Selection::Name(_)));

@@ -1,4 +1,5 @@
-//! What dashboards, the templates of rules and the web UI need, whether or not anybody has looked at them lately.
+//! Finds the metrics and labels that dashboards, the templates of rules and the web UI need, whether or not anybody has
+//! looked at them lately.
 
 mod dashboard;
 mod query;
@@ -28,11 +29,12 @@ use variables::ANY;
 use super::rules::{ParsedRule, Rules};
 use super::run::{AdviceRun, DAY_MS, NAME, listed, quoted};
 
-/// The memory limit for the distinct names and selectors of a tenant's dashboards and templates. It fits about 100,000.
+/// The memory limit for the distinct names and selectors of a tenant's dashboards and templates. About 100,000 of them
+/// fit.
 const MAX_BYTES: usize = 32 << 20;
 /// The approximate memory that a selection needs beyond its text.
 const SELECTION_BYTES: usize = 256;
-/// The most labels that are tracked for a metric. If more are needed, all of its labels count as needed.
+/// The maximum number of labels that are tracked for a metric. If more are needed, all of its labels count as needed.
 const MAX_LABELS: usize = 32;
 
 /// A user of a metric, which is a dashboard, a rule or a view of the web UI. The text describes that user for a
@@ -43,11 +45,12 @@ type User = Arc<str>;
 #[derive(Debug, Clone)]
 pub(super) struct Use {
     pub user: User,
-    /// The labels by which a query filters or groups.
+    /// The labels by which a query filters or groups, each with one user that needs it.
     labels: BTreeMap<Arc<str>, User>,
     /// A user that doesn't sum the series, so that removing any label would change its result.
     all_labels: Option<User>,
-    /// The shortest range of any query, in milliseconds. It is 0 for a query that needs every sample.
+    /// The shortest range of any query, in milliseconds, and the user of that query. The range is 0 for a query that
+    /// needs every sample.
     shortest_range: Option<(i64, User)>,
 }
 
@@ -173,14 +176,14 @@ impl Mentions {
 
     async fn read_dashboards(&mut self, api: &dyn DashboardApi, tenant: &str) -> Result<(), ApiError> {
         let summaries = match api.list(tenant).await {
-            // The cluster's format level doesn't support dashboards yet.
+            // The cluster's format level doesn't support dashboards yet, so the tenant has none.
             Err(error) if error.code == ErrorCode::Disabled => Vec::new(),
             listed => listed?,
         };
         for summary in summaries {
             match api.get(tenant, &summary.uid).await {
                 Ok((_, text)) => off_worker(true, || self.add_dashboard(&summary.uid, &text))?,
-                // The dashboard was deleted after it was listed.
+                // The dashboard was deleted after it was listed, so it is skipped.
                 Err(error) if error.code == ErrorCode::NotFound => {}
                 Err(error) => return Err(error),
             }
@@ -201,7 +204,7 @@ pub(super) struct Uses {
 }
 
 impl Uses {
-    /// Reads the uses of the tenant's metrics, which are `names`. Fails unless all dashboards can be read.
+    /// Finds the uses of the tenant's metrics, whose names are in `names`. Fails unless all dashboards can be read.
     pub(super) async fn read(
         run: &AdviceRun<'_>,
         api: &dyn DashboardApi,

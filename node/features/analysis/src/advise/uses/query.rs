@@ -46,7 +46,7 @@ pub(super) struct Reading {
     /// The query's selections. The flag is true if the query only sums a selection's series, and so needs no labels
     /// other than `labels`.
     pub selections: BTreeSet<(Selection, bool)>,
-    /// The labels by which the query filters or groups. [`ANY`] stands for all.
+    /// The labels by which the query filters or groups. [`ANY`] stands for all labels.
     pub labels: BTreeSet<String>,
     /// The query's shortest fixed range, or 0 if it needs every sample.
     pub shortest_range_ms: Option<i64>,
@@ -262,8 +262,8 @@ fn is_positive(op: MatchOp) -> bool {
     matches!(op, MatchOp::Eq | MatchOp::Re)
 }
 
-/// Returns the regular expression for the value of a positive matcher, or `None` if the value has no letter or digit
-/// and so says nothing about the name.
+/// Returns the regular expression for the value of an `=` or `=~` matcher. Returns `None` if the value has no letter or
+/// digit, and so says nothing about the name.
 fn pattern(value: &str, op: MatchOp) -> Option<String> {
     let parts = value.split(ANY).map(|part| match op {
         MatchOp::Eq => regex_syntax::escape(part),

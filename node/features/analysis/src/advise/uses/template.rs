@@ -27,7 +27,7 @@ pub(super) fn readings(template: &str) -> Vec<Reading> {
     readings
 }
 
-/// Returns the code between `{{` and `}}` without its strings, and those strings.
+/// Returns the code between `{{` and `}}` with its string literals removed, and the values of those literals.
 fn actions(mut template: &str) -> (String, Vec<String>) {
     let mut code = String::new();
     let mut strings = Vec::new();

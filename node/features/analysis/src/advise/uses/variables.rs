@@ -11,7 +11,8 @@ pub(super) const ANY: char = '\u{ffff}';
 /// The value that stands for Grafana's built-in variables, which are numbers and durations that depend on the time
 /// range.
 const BUILT_IN: &str = "0";
-/// The deepest nesting that is expanded. Variables can contain each other, even in a cycle.
+/// The maximum depth to which nested variables are expanded. The limit is needed because variables can contain each
+/// other, even in a cycle.
 const MAX_DEPTH: usize = 4;
 /// The memory limit for all expanded texts of one dashboard. Beyond it, the dashboard's variables count as unknown.
 const MAX_BYTES: usize = 8 << 20;
@@ -50,8 +51,8 @@ impl<'a> Variables<'a> {
         })
     }
 
-    /// Combines the values of the variables in `text`. With `closes_numbers`, a variable whose known values are all
-    /// numbers is assumed to have no other values.
+    /// Returns `text` with every combination of the values of its variables, or `None` if that exceeds `MAX_BYTES`.
+    /// With `closes_numbers`, a variable whose known values are all numbers is assumed to have no other values.
     fn combine(&self, text: &str, depth: usize, closes_numbers: bool) -> Option<Vec<String>> {
         let mut all = vec![String::new()];
         for piece in pieces(text) {

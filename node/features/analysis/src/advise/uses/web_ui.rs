@@ -1,6 +1,7 @@
 //! The metrics that the views of the web UI query by themselves, without a user naming them.
 
-/// Each reader, with regular expressions for the names of its metrics. A test compares them with `ui/src`.
+/// Each view of the web UI, with regular expressions for the names of the metrics that it reads. A test compares them
+/// with `ui/src`.
 pub(super) const READERS: [(&str, &[&str]); 6] = [
     (
         "the built-in dashboard Hosts",
