@@ -197,7 +197,7 @@ fn classic_quantile(rank: f64, buckets: &[(f64, Box<[f32]>)], at: usize) -> f64 
     f64::NAN
 }
 
-/// The quantiles, the mean and the count of a series of native histograms.
+/// Returns the quantiles, the mean and the count of a series of native histograms.
 pub(super) fn native_signals(
     labels: &Labels,
     samples: &SampleColumns,

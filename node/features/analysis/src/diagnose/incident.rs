@@ -8,8 +8,8 @@ use super::shape::{self, Shift};
 
 /// The smallest tolerance, in points, within which a change counts as being at a given point.
 pub(super) const MIN_SLACK: usize = 3;
-/// The minimum number of points that shows the usual level of a series. It is also the minimum distance at which two
-/// changes count as separate.
+/// The minimum number of points that is needed to establish the usual level of a series. It is also the minimum
+/// distance at which two changes count as separate.
 pub(super) const MIN_HISTORY: usize = 12;
 /// The precision with which a user is assumed to know the time of a change.
 const EXACT_MS: i64 = 90_000;
@@ -60,10 +60,11 @@ impl Focus {
 /// A change of a series.
 pub(super) struct Incident {
     pub(super) shift: Shift,
-    /// The points after any earlier change and before any later, larger change. If points outside this range were
-    /// compared, series that belong to those other changes would correlate too.
+    /// The range of points that begins after any earlier change, and ends before any later change that is larger. If
+    /// points outside this range were compared, series that belong to those other changes would correlate too.
     pub(super) calm: Range<usize>,
-    /// The distance of the change from the time of the focus. It is 0 for a change that is still growing at that time.
+    /// The distance in points between the change and `Focus::anchor`, the diagnosed time. It is 0 for a change that is
+    /// still growing at that time.
     pub(super) distance: usize,
 }
 

@@ -104,7 +104,7 @@ fn has_word(name: &str, among: &[&str]) -> bool {
     words(name).any(|word| among.contains(&word))
 }
 
-/// What a series with these labels measures.
+/// Returns what a series with these labels measures.
 pub(super) fn kind<'a>(labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Kind {
     let mut name = String::new();
     let mut has_quantile = false;

@@ -16,7 +16,7 @@ use super::unusable;
 /// The series that rules write about alerts. They change with every alert.
 pub(super) const ALERT_SERIES: [&str; 2] = ["ALERTS", "ALERTS_FOR_STATE"];
 
-/// Turns series into signals.
+/// Turns series into *signals*: the values on the grid that are compared with the subject.
 pub(super) struct Measurer {
     pub(super) grid: Grid,
     pub(super) lookback_ms: i64,

@@ -55,13 +55,13 @@ use scan::{ScanLimits, Selection};
 use score::Scorer;
 use subject::{DEFAULT_INTERVAL_MS, SubjectQuery};
 
-/// The most series that one diagnosis compares.
+/// The maximum number of series that one diagnosis compares.
 const MAX_SERIES: usize = 250_000;
 /// The maximum number of threads that compare series. More would only wait for the single thread that reads.
 const MAX_THREADS: usize = 4;
-/// The maximum of the parameters `before` and `after`.
+/// The maximum value of the parameters `before` and `after`, in days.
 const MAX_REACH_DAYS: i64 = 7;
-/// The most selectors in `match[]`.
+/// The maximum number of selectors in `match[]`.
 const MAX_SELECTORS: usize = 16;
 /// How far the clock of a client may be ahead.
 const MAX_AHEAD_MS: i64 = 60_000;
@@ -101,7 +101,8 @@ struct Options {
     after_ms: Option<i64>,
     matches: Vec<String>,
     read: ReadOptions,
-    /// Whether to search for the subject's lines and spans. A notification has no time for that search.
+    /// Whether to search for the subject's lines and spans. A diagnosis for a notification skips that search to save
+    /// time.
     finds_related: bool,
 }
 

@@ -1,8 +1,10 @@
-//! Keeps the best candidates, and orders them so that the first lines of the ranking differ from each other. Redundant
-//! candidates are *folded*: they share one line, which shows the best of them.
+//! Keeps the best candidates, and orders them so that the first entries of the ranking differ from each other. In this
+//! module, such an entry is called a *line*. Redundant candidates are *folded*: they share one line, which shows the
+//! best of them.
 //!
-//! Series of different services are never folded, although a caller changes just like the component that it calls. If
-//! no label is known to name the service, any label may name it, so such series are folded only if they are copies.
+//! Series of different services are never folded, even though a calling service changes just like the component that it
+//! calls. If no label is known to name the service, any label may name it, so such series are folded only if they are
+//! copies.
 
 use std::collections::HashMap;
 
@@ -18,7 +20,7 @@ use super::signal::Measure;
 
 /// The number of lines at which the ranking is folded and pruned.
 const MAX_UNFOLDED: usize = 4_096;
-/// How many lines of the ranking are kept: in total, per metric, per service, and per component.
+/// The maximum number of lines that the ranking keeps: in total, per metric, per service, and per component.
 const MAX_KEPT: [usize; 4] = [1_000, 200, 200, 50];
 /// The maximum number of lines that a candidate is compared with in order to fold it. The best eligible lines are
 /// tried.
@@ -38,8 +40,8 @@ const COMPONENT_WEIGHT: f64 = 0.5;
 /// A line's score is multiplied by this factor for each line that ranks above it and is about another instance of the
 /// same service.
 const SERVICE_WEIGHT: f64 = 0.85;
-/// The number of lines that one metric may have without a penalty. One metric often shows both a culprit and its
-/// callers.
+/// The number of lines that one metric may have without a penalty. One metric often shows both the failing service and
+/// its callers.
 const FREE_METRIC_LINES: usize = 3;
 /// The factor for the scores of a metric's remaining lines. It is applied once the metric has `FREE_METRIC_LINES` lines
 /// in the result, and again for each further line.

@@ -11,7 +11,7 @@ use quorate_series::Matcher;
 
 use super::grid;
 
-/// The timeout for reading lines and spans.
+/// The upper bound of the timeout for reading lines and spans.
 const MAX_WAIT_FOR_RECORDS: Duration = Duration::from_secs(20);
 
 /// What the steps of one diagnosis share.
@@ -62,13 +62,15 @@ impl Request {
         self.query.raw_stream(self.caller.clone(), params)
     }
 
-    /// The intervals of the first series that are found around a time. `None` if none has two samples.
+    /// Returns the sample intervals of the first series that are found around a time, or `None` if none of those series
+    /// has two samples.
     pub(super) async fn intervals(
         &self,
         matchers: &[Vec<Matcher>],
         time_ms: i64,
     ) -> Result<Option<Intervals>, ApiError> {
-        // The short range is cheap, and the long one finds series with hours between their samples.
+        // The short range is tried first, because it is cheap. The long range finds series with hours between their
+        // samples.
         for reach_ms in [5 * 60_000, 6 * 3_600_000] {
             let mut parts = self.stream(
                 matchers.to_vec(),

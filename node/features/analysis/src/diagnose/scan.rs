@@ -47,7 +47,7 @@ pub(super) struct ScanLimits {
 pub(super) struct Selection {
     /// A series is compared if it passes all matchers of any set.
     pub(super) sets: Vec<Vec<Matcher>>,
-    /// Series that share labels with these are compared first.
+    /// Series that share `NEAR` labels with this label set are compared first.
     pub(super) near: Labels,
     pub(super) limit: usize,
 }

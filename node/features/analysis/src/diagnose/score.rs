@@ -20,12 +20,12 @@ use super::signal::{Measure, Signal, Statistic};
 const MIN_CORRELATION: f64 = 0.3;
 /// The minimum score for a signal to be listed.
 const MIN_SCORE: f64 = 0.2;
-/// The `Shift::surprise` at which a change loses 35 % of its score. With a lower surprise, it loses up to 70 %.
+/// The `Shift::surprise` at which a change loses 35 % of its score. With a lower surprise, the change loses up to 70 %.
 const HALF_SURPRISE: f64 = 3.0;
 /// The weight of a series whose only change is that it is new. Such a series fits any step perfectly, and new series
 /// appear all the time.
 const NEW_WEIGHT: f64 = 0.5;
-/// A change by less than this share of its level loses up to half of its weight.
+/// A change that is smaller than this share of the signal's level loses up to half of its weight.
 const SLIGHT: f64 = 0.05;
 /// The minimum correlation at which a signal counts as having changed with the subject even if their onsets differ, as
 /// they may in a gradual change.
@@ -61,7 +61,7 @@ pub(super) struct Candidate {
     is_lead: bool,
 }
 
-/// What signals are compared with.
+/// Scores signals against the subject, or against a bare time.
 pub(super) struct Scorer {
     pub(super) grid: Grid,
     pub(super) time_ms: i64,
@@ -83,7 +83,7 @@ struct Match {
 impl Scorer {
     pub(super) fn new(grid: Grid, time_ms: i64, subject: Option<Reference>) -> Scorer {
         let focus = match &subject {
-            // The delay is half of the window, because a rate shows a step after that time at the latest.
+            // The delay is half of the window, because a rate shows a step at the latest after half of its window.
             Some(subject) => Focus::new(
                 grid,
                 grid.time_ms(subject.shift.during.start),
@@ -234,7 +234,7 @@ impl Scorer {
         samples.powi(2) / (samples.powi(2) + 2.0)
     }
 
-    /// The weight of what a signal measures, and of the relative size of its change.
+    /// Returns a weight based on what a signal measures, and on the relative size of its change.
     fn weight(&self, measure: Measure, kind: Kind, shift: &Shift, correlation: f64) -> f64 {
         // Errors always count as a full-size change. A fall in availability from 100 to 97 % is severe, though it is
         // small in relative terms.
@@ -348,7 +348,7 @@ impl Candidate {
         self.is_lead && self.shift.is_beyond_noise(among)
     }
 
-    /// Ranks the candidate below the series that are merely new.
+    /// Lowers the candidate's score, so that it ranks below the series whose only change is that they are new.
     pub(super) fn discount(&mut self) {
         self.score *= NEW_WEIGHT.powi(2);
         self.is_lead = false;

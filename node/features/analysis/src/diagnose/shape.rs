@@ -4,11 +4,12 @@ use std::ops::Range;
 
 use quorate_statistics::quantile;
 
-/// The fewest common points from which a correlation is computed.
+/// The minimum number of common points from which a correlation is computed.
 const MIN_POINTS: usize = 6;
-/// A change needs this many points before it.
+/// The minimum number of points with a value that must precede a change.
 const MIN_BASELINE: usize = 3;
-/// The widths in points at which a change is looked for. With the wider ones, a small lasting shift beats an outlier.
+/// The widths, in points, of the windows in which a change is looked for. With the wider windows, a small lasting shift
+/// outweighs a single outlier.
 const WIDTHS: [usize; 3] = [1, 4, 16];
 /// A change lasts as long as the series deviates from its level by at least this share of the change's height.
 const EDGE: f64 = 1.0 / 3.0;
@@ -27,7 +28,7 @@ const MAX_COUNTED_POINTS: usize = 9;
 pub(super) struct Shift {
     /// The points from the onset until the series returned to its level.
     pub(super) during: Range<usize>,
-    /// How many points with a value precede the shift.
+    /// The number of points that precede the shift and have a value.
     pub(super) baseline: usize,
     /// The mean before the shift.
     pub(super) before: f64,
@@ -39,7 +40,7 @@ pub(super) struct Shift {
 
 impl Shift {
     /// Finds the largest shift near the point `anchor`. A shift that is `slack` points away gets a quarter of the
-    /// weight.
+    /// weight. Returns `None` if the series doesn't change, or has fewer than `MIN_BASELINE` values before the change.
     pub(super) fn find(values: &[f64], anchor: usize, slack: usize) -> Option<Shift> {
         let level = median(&values[..anchor.min(values.len())]).or_else(|| median(values))?;
         let (peak, height) = peak(values, level, anchor, slack)?;
@@ -118,7 +119,7 @@ impl Shift {
         let baseline = &values[..self.during.start];
         let level = median(baseline)?;
         let deviations: Vec<f64> = baseline.iter().map(|value| (value - level).abs()).collect();
-        // Nine median deviations are six standard deviations of normal noise.
+        // For normal noise, nine median absolute deviations are six standard deviations.
         let threshold = (9.0 * median(&deviations)?).max((self.after - level).abs() / 10.0);
         // A slow change leaves the level long before its onset, so don't mistake its lead-up for a previous change.
         let leads_up = |value: &&f64| (**value - level) * (self.after - level).signum() > threshold;
@@ -130,7 +131,8 @@ impl Shift {
     }
 }
 
-/// The points that deviate most from `level`, and their mean deviation.
+/// Returns the window of points that deviates most from `level`, and its mean deviation. Windows near `anchor` are
+/// preferred.
 fn peak(values: &[f64], level: f64, anchor: usize, slack: usize) -> Option<(Range<usize>, f64)> {
     let mut sums = Vec::with_capacity(values.len() + 1);
     let mut sum = 0.0;
@@ -168,7 +170,8 @@ pub(super) fn nearness(distance: usize, slack: usize) -> f64 {
     1.0 / (1.0 + (distance as f64 / slack.max(1) as f64).powi(2))
 }
 
-/// Returns how many of the next points belong to a change. It picks the count that maximizes the sum of their excesses.
+/// Returns how many of the next points belong to a change. A point's *excess* is its deviation from the usual level, as
+/// a share of the change's height, minus `EDGE`. The result is the count that maximizes the sum of the excesses.
 fn reach(excesses: impl Iterator<Item = f64>) -> usize {
     let mut sum = 0.0;
     let mut best = 0.0;
@@ -193,8 +196,8 @@ fn calm_len(baseline: &[f64], difference: f64) -> usize {
     baseline.len() - rising.min(baseline.len() / 2)
 }
 
-/// Returns the standard deviation, enlarged if successive points are much alike. A series that drifts or wanders ends
-/// up far from where it was without any event.
+/// Returns the standard deviation, enlarged if successive points are strongly autocorrelated. The enlargement is needed
+/// because a series that drifts or wanders ends up far from where it was without any event.
 fn noise(values: &[f64]) -> f64 {
     let Some(mean) = mean(values) else {
         return f64::INFINITY;
@@ -293,8 +296,8 @@ pub(super) fn coverage(values: &[f64]) -> f64 {
     present(values).count() as f64 / values.len().max(1) as f64
 }
 
-/// Returns a copy of `values` with 0 for the missing values before the first one. Later missing values stay, because
-/// they are gaps in the samples.
+/// Returns a copy of `values` in which the missing values at the start are replaced by 0. Later missing values stay,
+/// because they are gaps in the samples.
 pub(super) fn zero_before_first(values: &[f64]) -> Vec<f64> {
     let mut values = values.to_vec();
     let leading = values.iter_mut().take_while(|value| value.is_nan());

@@ -1,4 +1,5 @@
-//! A quantity that is compared, such as the rate of a counter, and the PromQL that draws it.
+//! A *signal*: a quantity that is compared, such as the rate of a counter. This module also builds the PromQL query
+//! that computes a signal.
 
 use quorate_query::ast::{Expr, Span, VectorSelector};
 use quorate_query::parse::format_duration;
@@ -6,14 +7,14 @@ use quorate_series::{Labels, LabelsBuilder, MatchOp, Matcher};
 
 use super::meaning::NAME;
 
-/// How the values of a signal are computed from samples. Windows are in milliseconds.
+/// How the values of a signal are computed from samples. The `i64` in a variant is its window in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Measure {
     Level,
     /// The level of a series whose samples are further apart than the lookback.
     LastLevel(i64),
     Rate(i64),
-    /// The rate of a counter that began within the range.
+    /// The rate of a counter that began within the range, with 0 for the time before it began.
     RateOrZero(i64),
     /// Whether the series exists.
     Presence,

@@ -24,7 +24,7 @@ use super::unusable::{self, Unusable};
 /// The sample interval that is assumed if it can't be measured from any series.
 pub(super) const DEFAULT_INTERVAL_MS: i64 = 15_000;
 const MINUTE_MS: i64 = 60_000;
-/// The most points at which the subject is evaluated to find its change.
+/// The maximum number of points at which the subject is evaluated to find its change.
 const MAX_SEARCHED_POINTS: usize = 1_000;
 /// The maximum number of the subject's selectors whose sample intervals are measured.
 const MAX_PROBED: usize = 4;
@@ -34,7 +34,7 @@ const HALF_SURPRISE: f64 = 3.0;
 /// The minimum number of points before a change that are compared, as far as the data has them.
 const BASELINE_POINTS: usize = 120;
 
-/// What is to be evaluated.
+/// The subject to evaluate, and the time that is diagnosed.
 pub(super) struct SubjectQuery {
     /// The quantities, in the order in which they are tried.
     pub(super) quantities: Vec<Quantity>,
@@ -87,7 +87,7 @@ pub(super) async fn find(
         let labels = wanted.labels.clone();
         let time_ms = wanted.time_ms;
         // Exclude series such as `ALERTS` unless the query names them. They have the labels of their alert, so a
-        // selector without a name finds them too.
+        // selector without a metric name would match them too.
         let unasked = ALERT_SERIES.into_iter().filter(|name| !quantity.names(name));
         let unasked: Vec<&str> = unasked.collect();
         let searched = quantity.clone();
@@ -104,8 +104,8 @@ pub(super) async fn find(
             (found, unusable.warning("the subject's series"))
         })
         .await?;
-        // If a series turned infinite, only its noise is left to search. The unusable values are then the real reason
-        // why no change was found.
+        // If a series has unusable values, for example because it became infinite, only its noise is left to search. So
+        // if no change was found, report the unusable values as the reason.
         let found = found.map_err(|why| warning.as_ref().map_or(why, |_| Missing::UsableValues));
         left_out = left_out.or(warning);
         let found = match found {
@@ -299,7 +299,7 @@ fn surroundings(incident: &Incident, anchor: usize) -> Range<usize> {
     start.max(calm.start).min(anchor)..end.min(calm.end).max(anchor + 1)
 }
 
-/// The grid on which series are compared, and the subject's values there.
+/// Returns the grid on which series are compared, and the subject's values on that grid.
 fn compared_part(request: &Request, searched: Grid, found: &Finding, time_ms: i64) -> (Grid, Vec<f64>) {
     let Range { mut start, mut end } = surroundings(&found.incident, searched.index_of(time_ms));
     if request.before_ms.is_some() {
@@ -308,8 +308,8 @@ fn compared_part(request: &Request, searched: Grid, found: &Finding, time_ms: i6
     if request.after_ms.is_some() {
         end = searched.len;
     }
-    // Trim the range to the subject's values only at its end. It may begin before a young subject does, because the
-    // other series show their usual variation there.
+    // Trim the range to the subject's values only at the end. The range may begin before a young subject does, because
+    // the other series show their usual variation there.
     let last = (start..end)
         .rfind(|at| !found.values[*at].is_nan())
         .unwrap_or(start);
@@ -323,7 +323,7 @@ fn compared_part(request: &Request, searched: Grid, found: &Finding, time_ms: i6
     (grid, values.collect())
 }
 
-/// Returns PromQL that draws the subject's series, and no other series if such a query can be written.
+/// Returns a PromQL query for the subject's series. The query is narrowed to that one series if possible.
 async fn query_of(request: &Request, quantity: &Quantity, search: Search, found: &SubjectSeries) -> String {
     let mut query = quantity.query();
     let mut is_alone = found.is_alone;

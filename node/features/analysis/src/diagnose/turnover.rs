@@ -19,13 +19,14 @@ const MORE_FAILURES: f64 = 3.0;
 #[derive(Default)]
 pub(super) struct Turnover {
     hasher: RandomState,
-    /// The pairs of a service and a metric that have a new series.
+    /// The hashes of the (service, metric) pairs that have a new series.
     new_metrics: HashSet<u64>,
-    /// The pairs of a service and a metric in which a series has ended.
+    /// The hashes of the (service, metric) pairs in which a series has ended.
     ended_metrics: HashSet<u64>,
     /// The components that have a new series which doesn't count failures.
     new_components: HashSet<u64>,
-    /// The highest mean rate among the series that are not new, for each pair of a service and a failure metric.
+    /// The highest mean rate among the series that are not new, keyed by the hash of a service and a metric that counts
+    /// failures.
     failure_rates: HashMap<u64, f64>,
 }
 

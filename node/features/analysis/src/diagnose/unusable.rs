@@ -7,7 +7,7 @@ use quorate_sorting::Order as _;
 use super::grid::{MAX_MAGNITUDE, usable};
 use super::signal::selector;
 
-/// The most series that the warning names.
+/// The maximum number of series that the warning names.
 const MAX_NAMED: usize = 3;
 
 /// The first unusable value of a series.
@@ -24,8 +24,8 @@ pub(super) struct Unusable {
     nearest: Vec<Example>,
 }
 
-/// Returns the first unusable sample. Returns `None` for a constant series, such as a quantile of an idle summary,
-/// which is always NaN.
+/// Returns the first unusable sample, or `None` if there is none. Also returns `None` for a constant series, such as a
+/// quantile of an idle summary, which is always NaN.
 pub(super) fn first(times_ms: &[i64], values: &[f64]) -> Option<(i64, f64)> {
     let samples = times_ms.iter().copied().zip(values.iter().copied());
     let mut samples = samples.filter(|(_, value)| value.to_bits() != STALE_NAN_BITS);

@@ -39,9 +39,9 @@ pub(super) fn readings(dashboard: &Dashboard) -> (Vec<Reading>, Reading) {
             _ => Reading::of(query.text, &variables),
         };
         if query.is_foreign {
-            // The query is for a data source that isn't known to use PromQL. Keep only the metric names, because the
-            // selectors in LogQL's braces select no metrics. Names still count, because a data source plugin of an
-            // unknown type may use PromQL.
+            // The query's data source is not Prometheus. Keep only the metric names, because the selectors in LogQL's
+            // braces select no metrics. Names still count, because a data source plugin of an unknown type may use
+            // PromQL.
             reading
                 .selections
                 .retain(|(selection, _)| matches!(selection, Selection::Name(_)));

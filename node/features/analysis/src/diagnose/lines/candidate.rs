@@ -1,5 +1,5 @@
-//! Scores how likely it is that a pattern that has risen names the cause. The number of the pattern's lines hardly
-//! counts, because a cause logs fewer lines than it triggers in other services (its *echoes*).
+//! Scores how likely it is that a log pattern whose frequency has risen describes the cause. The number of the
+//! pattern's lines hardly counts, because a cause logs fewer lines than it triggers in other services (its *echoes*).
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -13,7 +13,7 @@ use super::rise::{History, MIN_DEVIATIONS, Rise, first_step, service_of};
 use crate::diagnose::answer::labels_of;
 use crate::related::identity::services;
 
-/// The most patterns that are compared with each other.
+/// The maximum number of patterns that are compared with each other.
 const MAX_CANDIDATES: usize = 300;
 /// Two onsets that are at most this many steps apart count as simultaneous.
 pub(super) const SLACK_STEPS: usize = 3;
@@ -83,7 +83,7 @@ impl Clues {
     }
 }
 
-/// A pattern that has risen.
+/// A pattern that is new, or whose frequency has risen.
 pub(super) struct Candidate<'a> {
     pub(super) pattern: &'a LinePattern,
     pub(super) service: &'a str,
@@ -102,7 +102,7 @@ pub(super) struct Candidate<'a> {
 }
 
 impl Candidate<'_> {
-    /// Whether the pattern is an event, and not a lasting state.
+    /// Whether the pattern is *brief*: it reports a single event, and not a lasting state.
     pub(super) fn is_brief(&self) -> bool {
         self.rise.after <= 3 || self.rise.during.len() <= 2
     }
@@ -123,7 +123,7 @@ fn has_word(text: &str, word: &str) -> bool {
     !word.is_empty() && text.match_indices(word).any(stands_alone)
 }
 
-/// The patterns that have risen, the likeliest cause first.
+/// Returns the patterns that have risen, the likeliest cause first.
 pub(super) fn candidates<'a>(history: &History<'a>, clues: &Clues) -> Vec<Candidate<'a>> {
     let mut services_of = HashMap::<&str, BTreeSet<&str>>::new();
     let mut novelties = HashMap::<&str, BTreeSet<usize>>::new();
@@ -193,9 +193,9 @@ fn first_steps_of_services<'a>(history: &History<'a>) -> HashMap<&'a str, usize>
     first_steps
 }
 
-/// Removes the patterns that a service has logged steadily ever since it started. They are new, but not a change.
-/// Startup lines are kept. Patterns that report trouble are kept too, because some services log nothing else, but the
-/// score of a steady warning is halved.
+/// Removes the patterns that a recently started service has logged steadily ever since its start. Such patterns are
+/// new, but don't indicate a change. Startup lines are kept. Patterns that report trouble are kept too, because some
+/// services log nothing else, but the score of a steady warning is halved.
 fn weigh_young_services(all: &mut Vec<Candidate<'_>>, history: &History<'_>) {
     let first_steps = first_steps_of_services(history);
     let is_routine = |one: &Candidate<'_>| {

@@ -6,13 +6,13 @@ use quorate_statistics::correlation::{Moments, Samples};
 
 use super::candidate::{Candidate, SLACK_STEPS};
 
-/// The minimum correlation between the counts of two patterns after their onsets at which the same requests are assumed
-/// to log both.
+/// The minimum correlation between the counts of two patterns, after their onsets, for assuming that the same requests
+/// log both patterns.
 const MIN_CORRELATION: f64 = 0.7;
 /// Patterns whose counts differ by at most this share are also taken to be logged by the same requests.
 const MAX_DIFFERENCE: f64 = 0.2;
-/// A brief pattern is part of a burst, such as a startup, if this many brief patterns of its service, itself included,
-/// begin within [`BURST_GAP_MS`] of it.
+/// A brief pattern is part of a burst, such as a startup, if at least this many brief patterns of its service, itself
+/// included, begin within [`BURST_GAP_MS`] of it.
 const MIN_BURST: usize = 4;
 const BURST_GAP_MS: u64 = 5_000;
 /// The factor for the score of a pattern that represents a burst, unless the pattern reports trouble.
@@ -20,7 +20,8 @@ const BURST_WEIGHT: f64 = 0.8;
 
 /// Groups the candidates, with the likeliest cause first. Each group begins with the pattern that represents it.
 pub(super) fn group(mut candidates: Vec<Candidate<'_>>, step_ms: i64) -> Vec<Vec<Candidate<'_>>> {
-    // A cause is logged before its echoes.
+    // Within symptoms and non-symptoms, sort by onset, because a cause is logged before its echoes. A group's first
+    // pattern represents it.
     candidates.order_by_key(|one| (one.is_symptom, one.is_shared, one.onset_ms, one.pattern.first_ns));
     let is_in_burst = |one| {
         candidates

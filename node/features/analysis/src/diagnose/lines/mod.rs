@@ -1,7 +1,7 @@
-//! The patterns of log lines that are new or far more frequent since a change.
+//! Finds the patterns of log lines that are new or far more frequent since a change.
 //!
-//! The lines are counted by pattern and step (`read`). Each pattern is compared with its own past (`rise`), and those that
-//! rose are weighed (`candidate`) and grouped (`group`).
+//! The lines are counted by pattern and step (`read`). Each pattern is compared with its own past (`rise`). The
+//! patterns whose frequency has risen are scored (`candidate`) and grouped (`group`).
 
 mod candidate;
 mod group;

@@ -10,7 +10,8 @@ use crate::related::identity::services;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::diagnose) struct Namesakes {
-    /// The names that the subject's service may have. This is empty if the subject names no scope.
+    /// The names that the subject's service may have. This is empty if the subject names no namespace, cluster or
+    /// environment.
     services: Vec<String>,
     /// The label filter that passes only the lines of the subject's namespace, cluster and environment (its *scopes*).
     in_scopes: String,
@@ -25,7 +26,7 @@ impl Namesakes {
         filter_of_scopes(subject).map(with_scopes).unwrap_or_default()
     }
 
-    /// Returns the LogQL stage that drops the namesakes' lines from those of all services.
+    /// Returns the LogQL stage that drops the namesakes' lines from a query over all services.
     pub(super) fn stage(&self) -> String {
         if self.services.is_empty() {
             return String::new();
@@ -35,7 +36,7 @@ impl Namesakes {
         format!(" | ({of_other_service}) or ({})", self.in_scopes)
     }
 
-    /// Returns the LogQL stage that drops the namesakes' lines from those of one service.
+    /// Returns the LogQL stage that drops the namesakes' lines from a query over the one service `service`.
     pub(super) fn stage_for(&self, service: &str) -> String {
         if self.services.iter().any(|own| own == service) {
             format!(" | {}", self.in_scopes)

@@ -22,7 +22,8 @@ use crate::diagnose::request::Request;
 /// job don't look new.
 const MIN_HISTORY_MS: i64 = 65 * 60_000;
 const MAX_STEPS: i64 = 4_000;
-/// How many lines are expected to be compared in a second. Three busy nodes on two cores manage about 400,000.
+/// The number of lines that a diagnosis expects to compare per second. Three busy nodes on two cores manage about
+/// 400,000.
 const LINES_PER_SECOND: f64 = 250_000.0;
 /// The maximum number of (service, level) pairs whose lines are left out. The query needs a filter for each pair.
 const MAX_LEFT_OUT: usize = 50;
@@ -36,7 +37,7 @@ pub(in crate::diagnose) struct Counted {
     pub(super) start_ms: i64,
     /// The counted patterns. Each belongs to one service.
     pub(super) patterns: Vec<LinePattern>,
-    /// The services whose lines were left out.
+    /// The namesakes of the subject's service, whose lines were left out.
     pub(super) namesakes: Namesakes,
 }
 

@@ -1,4 +1,4 @@
-//! Whether a pattern is new, or far more frequent than its own past and the traffic explain.
+//! Decides whether a pattern is new, or far more frequent than its own past and the change in traffic would explain.
 
 use std::ops::Range;
 
@@ -19,10 +19,10 @@ pub(super) const MIN_DEVIATIONS: f64 = 4.5;
 /// The minimum number of earlier lines for a pattern to count as steady. Steady patterns are used to estimate how the
 /// traffic has changed.
 const MIN_STEADY_LINES: u64 = 20;
-/// The most steady patterns that are used to estimate the change in traffic.
+/// The maximum number of steady patterns that are used to estimate the change in traffic.
 const MAX_STEADY: usize = 25;
-/// If there are this many lines before the change, the time before the first line is treated as missing data, not as
-/// silence.
+/// If there are at least this many lines before the change, the time before the first line is treated as missing data,
+/// not as a time in which nothing was logged.
 const MIN_DENSE_LINES: u64 = 100;
 
 /// The counts of all patterns, and the steps that matter.
@@ -164,9 +164,9 @@ impl<'a> History<'a> {
             .max_by(|one, other| clarity(one).total_cmp(&clarity(other)))
     }
 
-    /// Returns the factor by which traffic has grown in the steps `during`. It is the median growth of the service's
-    /// other steady patterns, or of the tenant's if the service has too few. A sum would be inflated by the errors of
-    /// the incident.
+    /// Returns the factor by which traffic has grown in the steps `during`, which is at least 1. It is the median
+    /// growth of the service's other steady patterns, or of the tenant's if the service has too few. A sum would be
+    /// inflated by the errors of the incident.
     fn growth(&self, pattern: &LinePattern, during: Range<usize>) -> f64 {
         let exposure = during.len() as f64 / (during.start - self.first) as f64;
         let ratios = |service: Option<&str>| {

@@ -286,7 +286,7 @@ impl Tally {
     fn add(&mut self, diagnosis: &Diagnosis, culprit: Option<&str>) {
         let mut first_three = diagnosis.changes.iter().take(3);
         let rank = first_three.position(|change| Some(&*change.metric["job"]) == culprit);
-        // An empty list misleads nobody.
+        // An empty list of changes counts as unsure, because it misleads nobody.
         let is_unsure = !diagnosis.doubts.is_empty() || diagnosis.changes.is_empty();
         self.runs += 1;
         self.first += usize::from(rank == Some(0));

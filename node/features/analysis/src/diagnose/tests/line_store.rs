@@ -1,4 +1,4 @@
-//! Log lines in memory, behind the interface of a cluster.
+//! An implementation of `LineApi` that keeps log lines in memory.
 
 use quorate_api::{ApiError, Caller, ReadOptions};
 use quorate_line::Line;
