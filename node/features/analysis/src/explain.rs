@@ -22,7 +22,7 @@ impl Explainer {
         }
     }
 
-    /// Gives each series of an expression its score and a sentence.
+    /// Returns, for each series of an expression, its anomaly score and a sentence that explains the score.
     pub async fn explain(&self, caller: Caller, params: ExplainParams) -> Result<Explanations, ApiError> {
         let ExplainParams {
             query,

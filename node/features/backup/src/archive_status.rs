@@ -79,7 +79,7 @@ pub(crate) fn hash_of(lost: &[Lost]) -> u64 {
     lost.iter().map(hash).fold(0, u64::wrapping_add)
 }
 
-/// What this node has read from the archive.
+/// Returns the statistics on this node's reads from the archive.
 pub(crate) fn reads(node: &Node) -> ArchiveReads {
     let reads = node.services.archive.reads();
     ArchiveReads {

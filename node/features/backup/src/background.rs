@@ -54,7 +54,7 @@ fn handle(
     runtime.as_ref().map(Runtime::handle).map_err(failed)
 }
 
-/// Runs `work` on these threads. Dropping the future stops it.
+/// Runs `work` on the runtime for backups. Dropping the future stops the work.
 pub(crate) async fn run<T, E>(work: impl Future<Output = Result<T, E>> + Send + 'static) -> Result<T, E>
 where
     T: Send + 'static,

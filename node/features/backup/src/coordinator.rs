@@ -37,8 +37,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct Finished {
     pub(crate) manifest: Manifest,
-    /// The backups that are held because a restore, a recovery or another cluster ended their history. `None` unless a
-    /// client is waiting for this backup and will report them.
+    /// The backups that are on hold because a restore, a recovery or another cluster ended their history. `None` unless
+    /// a client is waiting for this backup and will report them.
     pub(crate) held: Option<Vec<BackupId>>,
     pub(crate) warnings: BTreeSet<String>,
 }
@@ -145,8 +145,8 @@ async fn commit(
             store.commit(&manifest).await
         };
         outage::retry(max_outage, outage::is_unavailable, commit).await?;
-        // An error of this listing is ignored: the backup is complete, and the thinning that follows it reports the
-        // same error.
+        // An error of this listing is ignored: the backup is complete, and the pruning that follows it reports the same
+        // error.
         Ok(match manifest.reason {
             Reason::Request => store.ends_of_histories().await.ok(),
             _ => None,
@@ -206,9 +206,10 @@ impl Coordinator<'_> {
         Ok((groups, outcome))
     }
 
-    /// Uploads all groups, the shards last (BAK-1). The other groups record the progress of Kafka, rules and
-    /// aggregation, and that progress must not be ahead of the samples. Record groups come after those groups, because
-    /// Kafka writes to them. They come before the shards, because their metrics are written to the shards.
+    /// Uploads all groups in three phases (BAK-1). The first phase has the groups that record the progress of Kafka,
+    /// rules and aggregation, because that progress must not be ahead of the data in the backup. The second has the
+    /// record groups, to which Kafka writes. The shards come last, because the metrics of the record groups are written
+    /// to them too.
     async fn upload_all(&self) -> Result<Vec<Uploaded>, BackupError> {
         let groups: Vec<GroupId> = self.progress.lock().keys().copied().collect();
         let (shards, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| is_shard(*group));
@@ -224,8 +225,8 @@ impl Coordinator<'_> {
         Ok(uploaded)
     }
 
-    /// Returns the nodes to try, the best first. The best is the replica that the last backup read, because only its
-    /// blocks are already in the store. Replicas flush at different times, so their blocks differ.
+    /// Returns the nodes to try, the best first. The best is the node whose replica the last backup read, because only
+    /// that replica's blocks are already in the store. Replicas flush at different times, so their blocks differ.
     fn candidates(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
         let view = self.node.services.view.known()?;
         let peers = &self.node.context.peers;
@@ -313,8 +314,8 @@ impl Coordinator<'_> {
     async fn upload_in_turn(&self, node: u64, group: GroupId) -> Result<Uploaded, Fault> {
         let turn = self.upload_locks.lock().entry(node).or_default().clone();
         let mut cut_off = turn.lock().await;
-        // The node is known to be unable to use the store. Without this check, each of its groups would take a minute
-        // to find that out again.
+        // Fail at once if the node is known to be unable to use the store. Without this check, each of its groups would
+        // take a minute to find that out again.
         if let Some(why) = cut_off.clone() {
             return Err(Fault::Node(why));
         }

@@ -13,14 +13,16 @@ use serde::{Deserialize, Serialize};
 
 const MAGIC: &[u8; 4] = b"QBAK";
 const VERSION: u8 = 1;
-/// The most requests that wait at a time.
+/// The maximum number of requests that wait at a time.
 const MAX_REQUESTS: usize = 64;
 /// The number of outcomes that are kept for waiting clients.
 const MAX_OUTCOMES: usize = 16;
-/// The most warnings that are kept. This limit and `MAX_TEXT_CHARS` keep the queue within the size of a document.
+/// The maximum number of warnings that are kept for an outcome. This limit and `MAX_TEXT_CHARS` keep the queue within
+/// the size limit of a document.
 const MAX_WARNINGS: usize = 5;
 const MAX_TEXT_CHARS: usize = 1_000;
-/// The most held backups that are stored in a document. `quorate backup list` shows the others.
+/// The maximum number of held backups whose ids are stored in the document `Held`. `quorate backup list` shows the
+/// others.
 const MAX_HELD: usize = 100;
 
 /// A document of the kind [`DocumentKind::Backups`].
@@ -39,7 +41,7 @@ pub(crate) trait Document: Serialize + DeserializeOwned {
         })
     }
 
-    /// The change that stores `value`, or removes the document.
+    /// Returns the change that stores `value`, or that removes the document if `value` is `None`.
     fn change(value: Option<&Self>) -> DocumentChange {
         // Encoding can't fail, because the value has only numbers, strings and lists.
         let body = |value| DocumentBody(framed::encode(MAGIC, VERSION, value).unwrap_or_default().into());
@@ -69,7 +71,7 @@ pub(crate) struct Request {
     pub(crate) repair: bool,
 }
 
-/// How an attempt has ended.
+/// The outcome of an attempt to make a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     pub(crate) store: String,

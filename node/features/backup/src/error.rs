@@ -32,7 +32,8 @@ impl From<BackupError> for ApiError {
     fn from(error: BackupError) -> ApiError {
         match error {
             BackupError::Cluster(error) => error,
-            // The code is `Disabled` because a client would retry on other codes, and each retry would fail as slowly.
+            // The code is `Disabled` because a client would retry on other codes, and each retry would take just as
+            // long to fail.
             error => ApiError::new(ErrorCode::Disabled, error.to_string()),
         }
     }

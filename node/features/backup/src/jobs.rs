@@ -20,7 +20,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(15);
 
 /// The progress of a job.
 pub(crate) trait Status: Clone + Send + Sync + 'static {
-    /// What a job ends with.
+    /// The result of a job.
     type End: Clone;
     const BEGUN: Self;
 

@@ -26,8 +26,8 @@ pub struct NodeServices {
     pub shards: Arc<Shards>,
     /// The cluster's id and origin, as [`instance_name`](quorate_cluster::instance_name) joins them.
     pub instance: String,
-    /// Says whether this is a *second cluster*, which was bootstrapped by accident beside the original cluster. A
-    /// second cluster must not write to the original's store.
+    /// The gate, which knows whether this is a *second cluster*: one that was bootstrapped by accident beside the
+    /// original cluster. A second cluster must not write to the original's store.
     pub gate: Arc<Gate>,
     /// The reader through which the replicas read their archived data.
     pub archive: Arc<ArchiveReader>,
@@ -68,7 +68,7 @@ impl Node {
         GroupClient::new(group, &self.services.replicas, peers, view)
     }
 
-    /// The nodes with a voting replica of a group, ascending.
+    /// Returns the ids of the nodes that have a voter of a group, in ascending order.
     pub(crate) fn voters(&self, group: GroupId) -> Result<Vec<u64>, ApiError> {
         let view = self.services.view.known()?;
         let replicas = view

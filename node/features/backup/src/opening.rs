@@ -1,4 +1,5 @@
-//! Opens the store of a backup and claims it. An existing store is not written to before it is claimed (ARC-10).
+//! Opens the store of a backup and *claims* it, which marks this cluster as its owner. An existing store is not written
+//! to before it is claimed (ARC-10).
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ pub(crate) struct Opened {
     pub(crate) source: Option<BackupStore>,
     /// The store's newest manifest, unless that is damaged.
     pub(crate) previous: Option<Manifest>,
-    /// The name of the store's newest backup.
+    /// The id of the store's newest backup.
     pub(crate) newest: Option<BackupId>,
     pub(crate) warnings: Vec<String>,
 }

@@ -60,12 +60,13 @@ pub(crate) fn is_busy(error: &StoreError) -> bool {
 pub(crate) enum Fault {
     /// The fault is with this node, so another replica may succeed.
     Node(UploadError),
-    /// The store doesn't work for the coordinator either.
+    /// The store doesn't work for the coordinator either, so no other replica is tried.
     Store(UploadError),
 }
 
-/// Retries an upload whose requests to the store fail, for at least `min_time`. Another replica would upload the whole
-/// shard again, so the node is blamed only if it fails between two successful `probe`s by the coordinator.
+/// Retries an upload whose requests to the store fail, for at least `min_time`. It then decides whether the node or the
+/// store is at fault. Another replica would upload the whole shard again, so the node is blamed only if its upload
+/// fails between two successful `probe`s by the coordinator.
 pub(crate) async fn upload_or_blame<T, U, P>(
     min_time: Duration,
     upload: impl Fn() -> U,

@@ -1,6 +1,6 @@
-//! The one definition of "the same service, instance, pod or host" across series, lines and spans.
+//! The single definition of "the same service, instance, pod or host" across series, lines and spans.
 //!
-//! OpenTelemetry, scraped targets, the agent and Kubernetes each have their own names for these.
+//! OpenTelemetry, scraped targets, the agent and Kubernetes each use their own label names for these things.
 
 use std::net::IpAddr;
 
@@ -102,7 +102,8 @@ pub(super) const INSTANCE: Aspect = Aspect {
     stream_labels: &["service_instance_id", "instance"],
     resource_attributes: &["service.instance.id"],
 };
-/// The number of leading `series_labels` of [`HOST`] in which a program states its own host name.
+/// The number of labels at the start of the `series_labels` of [`HOST`] that hold a host name which the program itself
+/// has reported.
 const LABELS_OF_STATED_HOST: usize = 3;
 pub(super) const HOST: Aspect = Aspect {
     series_labels: &[
@@ -151,9 +152,10 @@ pub(super) const SCOPES_OF_HOST: &[&Aspect] = &[&CLUSTER, &ENVIRONMENT];
 /// total, such as the sum over a namespace.
 pub(super) const SCOPES: &[&Aspect] = &[&NAMESPACE, &CLUSTER, &ENVIRONMENT];
 
-/// What a series may be about, and how its lines and spans are recognized.
+/// A kind of object that a series may describe, such as a pod, and how the lines and spans of that object are
+/// recognized.
 pub(super) struct Identity {
-    /// Records must have the value of this aspect.
+    /// The aspect that names the object. Records must have the series' value for this aspect.
     pub(super) name: &'static Aspect,
     /// The scopes of the name. Names repeat from one scope to the next, so records must not have a different value for
     /// any of these aspects.
@@ -207,7 +209,8 @@ const EXPORTERS_OF_HOSTS: [&str; 6] = [
     "windows",
     "windows_exporter",
 ];
-/// The usual names of the jobs whose series name the object that they describe.
+/// The usual names of the jobs whose series describe another object than their exporter, and name that object in their
+/// labels.
 const EXPORTERS_OF_OBJECTS: [&str; 4] = ["cadvisor", "docker", "kube-state-metrics", "blackbox"];
 
 /// The minimum number of digits in the timestamp that a CronJob appends to the names of its Jobs.
@@ -267,7 +270,8 @@ fn without_integration(job: &str) -> &str {
 }
 
 impl Aspect {
-    /// The values that lines and spans may have for this aspect of a series, the best first.
+    /// Returns the values that lines and spans may have for this aspect if they belong to the series with these labels.
+    /// The likeliest value is first.
     pub(super) fn values_in<'a>(&self, labels: &'a Labels) -> Vec<&'a str> {
         let mut values = Vec::from_iter(self.series_labels.iter().filter_map(|name| labels.get(name)));
         // OpenTelemetry's `job` is `service.namespace/service.name`.
@@ -312,14 +316,14 @@ pub(super) fn pattern_of_pods(labels: &Labels) -> Option<String> {
     Some(format!("{}-{suffix}", regex_syntax::escape(name)))
 }
 
-/// The values that the `service_name` of the lines of a series may have, the best first.
+/// Returns the values that `service_name` may have in the lines that belong to a series. The likeliest value is first.
 pub(crate) fn services(labels: &Labels) -> Vec<String> {
     let labels = of_subject(labels);
     let values = [WORKLOAD, SERVICE].map(|aspect| aspect.values_in(&labels));
     values.into_iter().flatten().map(str::to_owned).collect()
 }
 
-/// The pod, the instance or the host of a series.
+/// Returns the pod of a series, or else its instance, or else its host.
 pub(crate) fn instance(labels: &Labels) -> Option<String> {
     let labels = of_subject(labels);
     let values = [POD, INSTANCE, HOST].map(|aspect| aspect.values_in(&labels));
@@ -368,7 +372,7 @@ pub(super) fn names_something(labels: &Labels) -> bool {
         .any(|identity| !identity.name.values_in(labels).is_empty())
 }
 
-/// Whether a series label holds the name of an identity, such as a pod, or of one of the [`SCOPES`].
+/// Whether the series label `label` holds the name of an identity, such as a pod, or the name of one of the [`SCOPES`].
 pub(super) fn is_name(label: &str) -> bool {
     let identities = IDENTITIES.iter().map(|identity| &identity.name);
     let mut aspects = identities.chain(SCOPES);

@@ -18,8 +18,9 @@ use super::signals::{Condition, Lines, Signal as _, has_condition_on};
 /// The metadata in which a program states its own host name.
 const HOST_METADATA: [&str; 2] = ["host_name", "hostname"];
 
-/// Returns a query for all lines of the series' host, or `None` if no line has that host in its metadata. The query
-/// also covers the streams that have the host as a label, which `of_streams` selects.
+/// Returns a query for all lines of the series' host. Returns `None` if the series names no host, or if no line of the
+/// series' cluster and environment has that host in its metadata. The query also covers the streams that have the host
+/// as a label, which `of_streams` selects.
 pub(super) async fn all_of_host(
     lines: &Lines<'_>,
     labels: &Labels,

@@ -32,7 +32,8 @@ const LABELS_OF_ALERTS: [&str; 2] = ["alertname", "severity"];
 /// The maximum number of additional labels, such as `team`, by which lines are narrowed down. Each label costs a
 /// request.
 const MAX_OTHER_LABELS: usize = 8;
-/// How long before the time range node_exporter may have reported the name of a host.
+/// How long before the requested time range the search for `node_uname_info` begins. In that metric, node_exporter
+/// reports the name of a host.
 const HOST_NAME_LOOKBACK_MS: u64 = 300_000;
 
 /// Finds the lines and spans of the same service, instance, pod or host as a series.
@@ -76,8 +77,8 @@ impl Relater {
         Ok(self.find(scan, &labels.build()).await)
     }
 
-    /// Finds the lines and the spans for a series' labels. A signal that can't be read becomes a warning, so that the
-    /// other one is still found.
+    /// Finds the lines and the spans for a series' labels. If lines or spans can't be read, the error becomes a
+    /// warning, so that the other signal is still returned.
     pub(crate) async fn find(&self, scan: Scan<'_>, labels: &Labels) -> Related {
         let mut warnings = Vec::new();
         let labels = &identity::of_subject(labels);
@@ -97,7 +98,9 @@ impl Relater {
         }
     }
 
-    /// The name that node_exporter reports for the `instance` of a series, which often is only an address.
+    /// Returns the host name that node_exporter reports for the `instance` of a series. It is needed because an
+    /// `instance` is often only an address. Returns `None` if the series has no `instance`, already has a `nodename`,
+    /// or matches no single machine.
     async fn reported_host_name(&self, scan: Scan<'_>, labels: &Labels) -> Result<Option<String>, ApiError> {
         let (Some(instance), None) = (labels.get("instance"), labels.get("nodename")) else {
             return Ok(None);
@@ -129,15 +132,16 @@ impl Relater {
         let lines = Lines::open(&*self.lines, scan).await?;
         let mut narrowing = Narrowing::new(&lines, labels);
         let named_by = narrowing.identify().await?;
-        // This search reads all streams. If it times out, the streams that were found by a label are still useful.
+        // This search reads all streams, and may time out. An error only becomes a warning, because the streams that
+        // were found by a label are still useful.
         let found = by_label_filters(&lines, labels, named_by, &narrowing.conditions).await;
         let has_failed = found.is_err();
         if let Some(query) = or_warning(found, "The metadata of log lines", warnings) {
             return Ok(Some(query));
         }
         if named_by.is_none() {
-            // Select by scope alone only for a total. If the series names a service, a label such as `cluster` would
-            // select only the lines of other services.
+            // Select by scope alone only if the series is a total, such as the sum over a namespace. If the series
+            // names a service, a label such as `cluster` would select only the lines of other services.
             let is_total = !identity::names_something(labels);
             if !is_total || !narrowing.add_scopes(SCOPES).await? {
                 return Ok(None);
@@ -262,7 +266,7 @@ fn or_warning<T>(found: Result<Option<T>, ApiError>, what: &str, warnings: &mut 
     })
 }
 
-/// The times from `start_ms` through `end_ms`.
+/// Returns the window from `start_ms` through `end_ms`.
 pub(crate) fn window_of(start_ms: i64, end_ms: i64) -> Window {
     let nanoseconds = |time_ms: i64| time_ms.max(0).unsigned_abs().saturating_mul(NS_PER_MS);
     Window {

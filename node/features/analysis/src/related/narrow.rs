@@ -8,10 +8,12 @@ use quorate_series::Labels;
 use super::identity::{Aspect, HOST, Identity, identities_of, is_same_host, stated_host_name, without_port};
 use super::signals::{Condition, Signal};
 
-/// The most names of one host that are used. A host has a short and a long name, and an `instance` has several ports.
+/// The maximum number of names of one host that are used. A host has a short and a long name, and an `instance` has
+/// several ports.
 const MAX_NAMES_OF_HOST: usize = 8;
 
-/// A set of conditions such that at least one record meets all of them.
+/// A set of conditions that is extended step by step. A condition is added only if at least one record still meets all
+/// of them.
 pub(super) struct Narrowing<'a, S> {
     signal: &'a S,
     labels: &'a Labels,

@@ -20,7 +20,7 @@ fn labels(text: &str) -> Labels {
     Labels::from_pairs(text.split(' ').filter_map(|pair| pair.split_once('='))).unwrap()
 }
 
-/// The most values of a label that [`Streams`] lists.
+/// The maximum number of values of a label that [`Streams`] lists.
 const MAX_VALUES: usize = 10;
 
 struct Streams(Vec<Labels>);

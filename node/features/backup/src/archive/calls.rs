@@ -23,8 +23,8 @@ use crate::node::Node;
 /// How long a request for the archive's status waits for a group. Groups that take longer are left out of the status.
 pub(super) const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The nodes of a group, reached through the meta group. Shards don't accept requests of this kind, and every node has
-/// a replica of the meta group.
+/// Sends the requests for a group to that group's nodes, but addresses them to the meta group. That is needed because
+/// shards don't accept requests of this kind, and it works because every node has a replica of the meta group.
 struct ThroughMeta {
     group: GroupClient,
     meta: GroupClient,
@@ -68,7 +68,7 @@ pub(crate) enum FirstKeys {
     Equal,
     /// The node with this id has a different first key.
     DifferOn(u64),
-    /// A node didn't respond with its result, for this reason.
+    /// The result is unknown, because a node failed or didn't respond. The string says why.
     Unknown(String),
 }
 
@@ -94,7 +94,7 @@ impl Calls<'_> {
             .await
     }
 
-    /// The items of a group with their names; `None` if no replica responds.
+    /// Returns the items of a group with their names, or `None` if no replica responds.
     pub(super) async fn items(&self, group: GroupId) -> Option<Vec<(ItemRef, String)>> {
         match self.ask(group, Step::Items, STATUS_TIMEOUT).await {
             Ok(Reply::Items(items)) => Some(items),

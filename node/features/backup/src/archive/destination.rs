@@ -12,8 +12,8 @@ use crate::documents::Document as _;
 use crate::outage::is_busy;
 use crate::stores::find_store;
 
-/// The number of items that are looked up to recognize the archive's store. A store that has none of them doesn't hold
-/// the archive.
+/// The maximum number of items that are looked up to recognize the archive's store. A store that has none of them
+/// doesn't hold the archive.
 const ITEMS_SOUGHT: usize = 16;
 
 /// Why a backup can't go to a store.
@@ -61,7 +61,8 @@ impl Refusal {
 pub(crate) enum Known {
     /// The document says where the items are.
     Noted(ArchiveState),
-    /// The document records no items, but the groups list some. This is a sample of them.
+    /// The document records no items. This holds up to `ITEMS_SOUGHT` of the items that the groups list, and is empty
+    /// if they list none.
     Listed(Vec<ItemRef>),
 }
 
@@ -85,8 +86,8 @@ impl Known {
         if mutant!("document_decides_archive") {
             return Ok(Known::Listed(Vec::new()));
         }
-        // If a group doesn't respond, its items are missing from this listing. That loses no data, because the backup
-        // names everything that a group uploads.
+        // If a group doesn't respond, its items are missing from this listing. That loses no data, because the backup's
+        // manifest lists everything that a group uploads.
         let items = calls.listing().await?.items;
         Ok(Known::Listed(items.into_iter().take(ITEMS_SOUGHT).collect()))
     }
@@ -142,7 +143,7 @@ async fn find_source(
 }
 
 /// Refuses the cluster's own store if it doesn't have the archive, before anything is written there (ARC-7). `own` is
-/// `None` if the location is empty.
+/// `None` if there is no store at `url` yet.
 ///
 /// A store that an administrator has accepted may be an older copy. In that case, this returns another store with the
 /// archive, if there is one, from which the missing objects can be fetched.
@@ -164,8 +165,8 @@ pub(crate) async fn check_own(
         source => source.ok().flatten(),
     };
     Ok(match source {
-        // Refuse a store that lacks the archive while the source still exists. It has a different key, so it could
-        // never receive the archive.
+        // Refuse a store that lacks the archive while the source still exists. Such a store has a different encryption
+        // key, so the archive could never be copied into it.
         Some(source) if !has_archive => Err(Refusal::ArchiveExists {
             url: url.to_string(),
             archive: source.url().into(),

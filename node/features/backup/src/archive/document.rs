@@ -48,7 +48,7 @@ impl Document for ArchiveState {
 }
 
 impl ArchiveState {
-    /// Returns the state of an archive in `store` that no backup is known to name yet.
+    /// Returns the state of an archive in `store` whose items no backup is known to list yet.
     pub(crate) fn at(store: &BackupStore) -> ArchiveState {
         ArchiveState {
             store: store.url().into(),

@@ -41,7 +41,8 @@ pub(super) enum Entry {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Work {
-    /// Uploads the next item that is due. The replica's state must include the opening entry, whose index is `opened`.
+    /// Uploads the next item that is due for the archive. The replica's state must include the entry `Entry::Opening`,
+    /// whose index is `opened`.
     Prepare {
         opened: u64,
         after: Option<i64>,
@@ -59,7 +60,7 @@ pub(super) enum Work {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Reply {
-    /// The index of the entry; `None` if the group needed none.
+    /// The index of the entry, or `None` if the group needed no entry.
     Committed(Option<u64>),
     Running,
     Failed(String),

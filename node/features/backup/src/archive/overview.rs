@@ -71,7 +71,7 @@ fn by_signal(node: &Node, groups: &[(GroupId, Option<ArchiveUsage>)]) -> Vec<Sig
         .collect()
 }
 
-/// The usage of one replica of each group.
+/// Returns the usage of each signal, summed over one replica of each group.
 pub(crate) async fn cluster_usage(calls: Calls<'_>) -> Result<Vec<SignalUsage>, ApiError> {
     let ask = |group| async move {
         match calls.ask(group, Step::Usage, STATUS_TIMEOUT).await {
@@ -111,7 +111,8 @@ pub(crate) async fn discard_lost(
     let Some(state) = state.filter(|state| !state.lost.is_empty()) else {
         return Ok(Vec::new());
     };
-    // An empty or different store lacks every object, which says nothing about the archive.
+    // Discard nothing if this node's store isn't the archive's store. An empty or different store lacks every object,
+    // which says nothing about the archive.
     if node.own_store().as_ref() != Some(&state.store) {
         let what = format!(
             "nothing was given up, because the archive is in {}, which is not this node's store.url",

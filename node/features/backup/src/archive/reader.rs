@@ -17,7 +17,7 @@ const MAX_DEFAULT_CACHE_BYTES: u64 = 16 << 30;
 /// The cache size for a command, which reads each frame about once.
 const COMMAND_CACHE_BYTES: u64 = 1 << 30;
 
-/// The reader of a node.
+/// Creates the archive reader of a node.
 pub fn archive_reader(config: &Config, gate: Arc<Gate>) -> Arc<ArchiveReader> {
     let urls = config.archive_urls();
     let of_disk = || {
@@ -37,7 +37,7 @@ pub fn archive_reader(config: &Config, gate: Arc<Gate>) -> Arc<ArchiveReader> {
     Arc::new(ArchiveReader::new(stores.collect(), space, background::reads))
 }
 
-/// The reader of a command, whose cache is in `dir`.
+/// Creates the archive reader of a command. Its cache is in `dir`.
 pub fn archive_of(store: &BackupStore, dir: &Path) -> Arc<ArchiveReader> {
     let space = CacheSpace {
         dir: dir.into(),

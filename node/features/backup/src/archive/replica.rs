@@ -36,7 +36,8 @@ impl Status for Reply {
     }
 }
 
-/// Cuts rows into objects at the same boundaries as a backup does, so that the store already has those objects.
+/// Cuts rows into objects at the same boundaries as a backup does, so that the objects that a backup has already stored
+/// needn't be uploaded again.
 struct Objects {
     rows: Rows,
     full: mpsc::Sender<Rows>,
@@ -171,7 +172,8 @@ impl Replicas {
         }
     }
 
-    /// Returns this node's replica of a group, once its flushed state has the entry at `index`.
+    /// Returns this node's replica of a group. If its flushed state lacks the entry at `index`, the replica first
+    /// catches up and flushes.
     async fn flushed_through(
         &self,
         group: GroupId,

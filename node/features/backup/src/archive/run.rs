@@ -20,11 +20,11 @@ use super::message::{Entry, Reply, Work};
 use crate::documents::{Document as _, Queue};
 use crate::{background, outage};
 
-/// The time during which a backup may start to archive more items. A scheduled backup uses half of its interval
+/// The time during which a backup may start to archive more items. A scheduled backup uses half of the backup interval
 /// instead, if that is longer.
 const MIN_BUDGET: Duration = Duration::from_secs(60);
-/// The timeout for preparing an item, which takes a compaction and an upload. After this time, the node's disk probably
-/// hangs.
+/// The timeout for preparing an item, which takes a compaction and an upload. If the node needs longer, its disk
+/// probably hangs.
 const PREPARE_TIMEOUT: Duration = Duration::from_secs(1_800);
 /// The base timeout for another replica to compute its digest. The full timeout adds `DIGEST_SLOWNESS` times the time
 /// that it took to prepare the item.
@@ -38,7 +38,7 @@ const NO_OTHER_REPLICA: &str = "no other replica responds";
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
     prepared: BTreeMap<GroupId, Vec<Prepared>>,
-    /// The number of items that the backup names.
+    /// The number of items that the backup's manifest lists.
     items: usize,
     pub(crate) lost: Vec<Lost>,
 }
@@ -101,8 +101,8 @@ impl<'a> Archiving<'a> {
         Ok(())
     }
 
-    /// Asks the replicas that were just uploaded to prepare items. These replicas are chosen because the store already
-    /// has their blocks. If this fails, the data just stays where it is.
+    /// Asks the replicas that were just uploaded to prepare items for the archive. These replicas are chosen because
+    /// the store already has their blocks. If preparing fails, the data just stays on the nodes' disks.
     pub(crate) async fn prepare(&self, entries: &[GroupEntry], store: &BackupStore, reason: &Reason) {
         let half = Duration::from_millis(self.calls.node.interval_ms().unsigned_abs() / 2);
         let budget = if *reason == Reason::Schedule {
@@ -122,7 +122,8 @@ impl<'a> Archiving<'a> {
         join_all(by_node.into_iter().map(on_node)).await;
     }
 
-    /// Prepares items on one node. Its groups take turns, and each gets at least one turn.
+    /// Prepares items on one node, taking one item from each of the node's groups in turn. Each group gets its first
+    /// turn even after the deadline. All work stops if a client's change is waiting for the next backup.
     async fn prepare_on(&self, node: u64, groups: Vec<GroupId>, store: &BackupStore, deadline: Instant) {
         let mut turns = std::collections::VecDeque::from_iter(groups.into_iter().map(|group| (group, None)));
         while let Some((group, after)) = turns.pop_front() {
@@ -211,8 +212,10 @@ impl<'a> Archiving<'a> {
             .map_err(|why| format!("each replica has to read its data from the store first, but {why}"))
     }
 
-    /// Whether another replica has the same data, and none has different data (ARC-5). Returns false if the data has
-    /// changed since the item was prepared.
+    /// Whether another replica has the same data as the prepared item, and none has different data (ARC-5). Returns
+    /// `false` if the data has changed since the item was prepared. Fails if the replicas differ, or if none of the
+    /// others responds. Returns `true` without a comparison if the draft has no digest, or the group has no other
+    /// voter.
     async fn confirm(
         &self,
         (uploader, group): (u64, GroupId),
@@ -335,7 +338,8 @@ impl<'a> Archiving<'a> {
         Ok(outcome)
     }
 
-    /// Finds and holds the backups that still have the data of lost items, before thinning can remove them (ARC-12).
+    /// Finds the backups that still have the data of lost items, and puts them on hold before pruning can remove them
+    /// (ARC-12).
     async fn keep_fallbacks(&self, store: &BackupStore, lost: &[LostItem]) -> BTreeMap<ItemRef, Fallback> {
         if lost.is_empty() {
             return BTreeMap::new();

@@ -20,8 +20,8 @@ const BURST_WEIGHT: f64 = 0.8;
 
 /// Groups the candidates, with the likeliest cause first. Each group begins with the pattern that represents it.
 pub(super) fn group(mut candidates: Vec<Candidate<'_>>, step_ms: i64) -> Vec<Vec<Candidate<'_>>> {
-    // Within symptoms and non-symptoms, sort by onset, because a cause is logged before its echoes. A group's first
-    // pattern represents it.
+    // Sort the likeliest causes first, because a group's first pattern represents it. Symptoms and shared patterns come
+    // last. Otherwise the earlier onset comes first, because a cause is logged before its echoes.
     candidates.order_by_key(|one| (one.is_symptom, one.is_shared, one.onset_ms, one.pattern.first_ns));
     let is_in_burst = |one| {
         candidates
