@@ -34,7 +34,8 @@ impl Claimant {
         })
     }
 
-    /// Fails if the store is another cluster's, unless this one `takes_over`.
+    /// Claims the store. Fails if it belongs to another cluster, unless `takes_over` is set or this cluster inherits
+    /// the store.
     pub(crate) async fn claim(&self, store: &BackupStore, takes_over: bool) -> Result<(), StoreError> {
         let may_replace =
             |owner: &str| takes_over || (self.inherits && is_recovered_from(&self.instance, owner));
@@ -60,7 +61,8 @@ pub(crate) async fn take_over(calls: Calls<'_>, url: StoreUrl, record: Change) -
     Ok(background::run(async move { claimant.claim(&store, true).await }).await?)
 }
 
-/// Claims the store at `url` as a backup would, unless the location is empty. Fails for the store of another cluster.
+/// Claims the store at `url` as a backup would. Does nothing if there is no store at `url` yet. Fails if the store
+/// belongs to another cluster.
 pub(crate) async fn claim_unless_empty(node: &Node, url: StoreUrl) -> Result<(), BackupError> {
     let store = match open_existing(node, url).await {
         Err(BackupError::Store(StoreError::Empty(_))) => return Ok(()),

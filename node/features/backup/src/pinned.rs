@@ -77,7 +77,7 @@ pub(crate) fn failed(error: impl ToString) -> UploadError {
     UploadError::Failed(error.to_string())
 }
 
-/// Throttles the reader of a state. It is called for the rows that are read.
+/// Throttles the reading of a pinned state.
 pub(crate) trait Pace: Send + Sync {
     /// Called before `bytes` more bytes are added to `writer`. `share` is the fraction of the state that has been read.
     fn read(&self, bytes: u64, share: f64, writer: &GroupWriter) -> impl Future<Output = ()> + Send;
@@ -135,7 +135,8 @@ impl Pinned {
         })
     }
 
-    /// Adds all rows to `writer`, and returns the head of the index.
+    /// Adds all rows to `writer`. Returns the `head` for the group's index in the backup: a shard's meta row, or no
+    /// bytes for any other group.
     pub(crate) async fn write(
         self,
         writer: &mut GroupWriter,
@@ -184,8 +185,8 @@ pub(crate) async fn catch_up_and_flush(
     if let Some(damage) = open.storage().damage() {
         return Err(failed(damage));
     }
-    // Fail now if a flush can't be claimed. The task that flushes shards would wait for space until this call has timed
-    // out.
+    // Fail now if the disk has no room for a flush. Otherwise the task that flushes shards would wait for space until
+    // this call times out.
     drop(replica.claim_flush().map_err(failed)?);
     tokio::select! {
         flushed = unless_stalled(flush(services, &open)) => flushed?,
@@ -207,8 +208,8 @@ async fn flush(services: &NodeServices, replica: &ShardReplica) {
     }
 }
 
-/// Waits until the newly flushed blocks are compacted. Their data would otherwise be uploaded now, and again after the
-/// compaction.
+/// Waits until the newly flushed blocks are compacted, for at most `COMPACTION_TIMEOUT`. Without the wait, their data
+/// would be uploaded now, and again after the compaction.
 async fn compact(services: &NodeServices, shard: &Arc<Shard>) {
     let upcoming = shard.announce_backup();
     let deadline = Instant::now() + COMPACTION_TIMEOUT;

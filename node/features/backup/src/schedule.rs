@@ -27,7 +27,7 @@ const RETRY_MS: i64 = 5 * 60_000;
 const MAX_SLEEP: Duration = Duration::from_secs(10);
 /// The pause before a retry if the meta group hasn't responded.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The interval at which backups are expected if there is no schedule.
+/// The assumed interval between backups if there is no schedule.
 const UNSCHEDULED_INTERVAL_MS: i64 = 86_400_000;
 
 /// Makes backups whenever this node leads the meta group. It never returns.
@@ -63,8 +63,10 @@ async fn lead(node: &Node, local: &Uploads) {
     }
 }
 
-/// Makes a backup if one is requested or due. Returns how long the caller may sleep. Thinning has already recorded the
-/// time that elapsed before `counted_until`, either in the store or in `unwritten`.
+/// Makes a backup if one is requested or due. Returns how long the caller may sleep.
+///
+/// `counted_until` is the moment up to which thinning has recorded the elapsed time, either in the store or in
+/// `unwritten`.
 async fn step(
     node: &Node,
     local: &Uploads,
@@ -89,15 +91,16 @@ async fn step(
     if let Err(idle) = next(&queue) {
         return Ok(idle);
     }
-    // The queue is read again from the latest state. A node that has just started may lead before it has applied the
-    // end of the last backup, and would otherwise repeat that backup.
+    // Read the queue again, this time from the latest state. A node that has just started may become the leader before
+    // it has applied the entry that finished the last backup, and would otherwise repeat that backup.
     let queue = Queue::read(&*documents.latest().await?)?.unwrap_or_default();
     let (mut order, requests) = match next(&queue) {
         Ok(next) => next,
         Err(idle) => return Ok(idle),
     };
     let is_own_store = node.own_store().as_ref() == Some(&order.store);
-    // A backup that precedes a client's change skips the recheck, because the client is waiting for it.
+    // A recheck verifies objects that earlier backups have uploaded. A backup that precedes a client's change skips the
+    // recheck, because the client is waiting for that backup.
     let rechecks =
         is_own_store && order.recheck == Recheck::NONE && !matches!(order.reason, Reason::Before(_));
     if rechecks {
@@ -108,8 +111,8 @@ async fn step(
         is_store_open,
         held,
     } = attempt(node, local, &order).await;
-    // Until the format level supports holds, a node that ignores holds may become the leader at any time. So the
-    // catalog isn't used, and nothing is thinned.
+    // Until the format level supports holds, a node that ignores holds may become the leader at any time. Until then,
+    // the held backups aren't recorded, and nothing is thinned.
     let may_thin = is_own_store && has_holds;
     if let Some(held) = held.filter(|_| may_thin) {
         note_held(node, held).await?;
@@ -158,8 +161,8 @@ async fn note_unremoved(node: &Node, mut outcome: Outcome, error: &StoreError) -
     .await
 }
 
-/// Selects the objects that have become due since the last recheck. One backup covers at most four intervals, so
-/// backups catch up gradually after an outage.
+/// Selects the objects that have become due for a recheck since the last one. A backup rechecks at most four backup
+/// intervals' worth of objects, so rechecks catch up gradually after an outage.
 fn due_recheck(queue: &Queue, interval_ms: i64, now_ms: i64) -> Recheck {
     let interval_ms = if interval_ms > 0 {
         interval_ms
@@ -171,7 +174,8 @@ fn due_recheck(queue: &Queue, interval_ms: i64, now_ms: i64) -> Recheck {
     Recheck { from_ms, until_ms }
 }
 
-/// Returns the next backup with the requests that it serves, or the time until a backup is due.
+/// Returns the next backup to make, with the numbers of the requests that it serves. If no backup is due, the `Err` is
+/// the time until one is.
 fn next_order(
     queue: &Queue,
     own: Option<String>,
@@ -226,7 +230,7 @@ fn next_order(
 
 struct Attempt {
     outcome: Outcome,
-    /// Whether the store could be opened and claimed, or is only full.
+    /// Whether the store could be opened and claimed. Also true if the backup failed because the store is full.
     is_store_open: bool,
     /// The held backups of former histories (see `Held`), if they were listed.
     held: Option<Vec<BackupId>>,
@@ -276,7 +280,7 @@ async fn attempt(node: &Node, local: &Uploads, order: &Order) -> Attempt {
 }
 
 /// Thins old backups and deletes unused objects. This runs between backups, so that it deletes no object that an upload
-/// relies on (BAK-3). Returns the held backups that each end a former history.
+/// relies on (BAK-3). Returns the last backup of each former history. These backups are held.
 async fn remove_old(
     calls: Calls<'_>,
     elapsed: Duration,
@@ -309,11 +313,12 @@ async fn remove_old(
     Ok(held)
 }
 
-/// Runs the collector, but only if the newest backup names all `items` of the archive (ARC-6). `items` is `None` if
-/// they are unknown.
+/// Deletes unused objects, but only if the newest backup references all `items` of the archive (ARC-6). `items` is
+/// `None` if the items are unknown, and then nothing is deleted.
 ///
-/// After a failed backup, the newest backup in the store may not name them all. Somebody may have removed manifests. Or
-/// this cluster was restored from an older backup, and the newest backup belongs to the original cluster.
+/// The newest backup in the store may lack some items for three reasons: the last backup has failed, somebody has
+/// removed manifests, or this cluster was restored from an older backup and the newest one belongs to the original
+/// cluster.
 async fn collect(store: BackupStore, pass: Pass, items: Option<BTreeSet<ItemRef>>) -> Result<(), StoreError> {
     let names_archive = match items {
         Some(items) => store.newest_names(&items).await?,

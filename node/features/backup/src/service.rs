@@ -29,7 +29,7 @@ use crate::{archive_status, ownership, schedule, stopped};
 
 /// The name under which nodes compare their configuration of backups.
 pub const STORE_SETUP: &str = "store.url or the keys of backup";
-/// How long a deletion waits for its backup.
+/// How long a deletion waits for the backup that precedes it.
 const MAX_WAIT: Duration = Duration::from_secs(600);
 /// A cluster is assumed to have a store for this long after its last backup.
 const STORE_IN_USE: Duration = Duration::from_secs(86_400);
@@ -69,7 +69,7 @@ impl Backups {
         Arc::new(self.uploads.clone())
     }
 
-    /// The items that the last backup has found lost.
+    /// Returns the archived items that the last backup found to be lost.
     fn lost_items(documents: &Documents) -> Result<Vec<Lost>, ApiError> {
         Ok(ArchiveState::read(documents)?
             .map(|state| state.lost)
@@ -94,7 +94,7 @@ impl Backups {
         }
     }
 
-    /// Makes a backup before `change`. The inner error says why the backup failed.
+    /// Makes a backup before the change that `change` describes. The inner error says why the backup failed.
     ///
     /// If a client times out and repeats the same change, it waits for the backup that its first attempt started.
     /// Otherwise every attempt would time out on a slow backup.
@@ -139,7 +139,7 @@ impl Backups {
     }
 
     /// Returns the store that a request names, or `store.url` if it names none. Fails if the cluster may not write to
-    /// it now.
+    /// that store now.
     fn writable_store(&self, given: &str) -> Result<StoreUrl, ApiError> {
         let config = &self.node.context.config;
         let bad = |what: String| ApiError::new(ErrorCode::BadData, what);
@@ -180,8 +180,8 @@ impl Backups {
         Duration::from_millis(self.node.now_ms().abs_diff(outcome.finished_ms))
     }
 
-    /// Fails if the cluster has made a backup recently. A node without a store calls this before a change, because it
-    /// can't make the backup that the change needs.
+    /// Fails if the cluster has made a backup recently. A node without a store calls this before a change that must be
+    /// preceded by a backup, such as a deletion, because the node can't make that backup.
     fn check_no_store(&self) -> Result<(), ApiError> {
         let queue = Queue::read(&self.node.context.documents.local())?;
         match queue.and_then(|queue| queue.newest) {
@@ -235,8 +235,8 @@ impl BackupApi for Backups {
             backup: quiet.backup.to_string(),
             hidden_until_ms: quiet.hidden_until_ms,
         });
-        // Leave this out for a cluster that was restored and not resumed (a *quiet* one), whose status already says
-        // that it makes no backups.
+        // Don't report stopped backups for a cluster that was restored and not resumed (a *quiet* one). Its status
+        // already says that it makes no backups.
         let stopped = self.stopped(&documents)?.filter(|_| quiet.is_none());
         let held = Held::read(&documents)?.filter(|_| in_store(&queue.newest).is_some());
         Ok(BackupStatus {
@@ -320,7 +320,8 @@ impl BackupApi for Backups {
                 // The code is `Disabled` because a client would retry on other codes, and each retry would fail as
                 // slowly.
                 Ok(Ok(Err(why))) => (ErrorCode::Disabled, format!("{why}. {WITHOUT_BACKUP}")),
-                // The cluster is at fault and not the store, so the change would fail without a backup too.
+                // The cluster is at fault and not the store, so the change would fail without a backup too. The message
+                // therefore doesn't suggest `--no-backup`.
                 Ok(Err(error)) if matches!(error.code, ErrorCode::NoQuorum | ErrorCode::NoLeader) => (
                     error.code,
                     format!(

@@ -15,7 +15,7 @@ pub(crate) fn reason(queue: &Queue, schedule: Option<Schedule>, interval_ms: Opt
             "the cluster has made backups to {}, but this node has no store.url",
             newest.store
         )),
-        // A restored cluster knows the schedule, but not the newest backup.
+        // `newest` is `None` here for a restored cluster, which knows the schedule but not the newest backup.
         (None, None, Some(_)) => {
             Some("the cluster has had scheduled backups, but this node has no store.url".into())
         }

@@ -5,7 +5,8 @@ use quorate_config::{Config, StoreUrl};
 
 use crate::pinned::UploadError;
 
-/// Opens a store. If its headers are lost or wrapped with another key, the cluster's copy of a header is used instead.
+/// Opens a store. If the store's headers are lost or encrypted with another key, `header`, the cluster's copy of a
+/// header, is used instead.
 pub(crate) async fn open_or_unlock(
     config: &Config,
     url: &StoreUrl,
@@ -20,7 +21,7 @@ pub(crate) async fn open_or_unlock(
     }
 }
 
-/// Opens the store at `url`. Returns `None` if the location is empty or holds a different store.
+/// Opens the store at `url`. Returns `None` if the location is empty, or holds a store whose id isn't `id`.
 pub(crate) async fn find_store(
     config: &Config,
     url: &StoreUrl,
@@ -32,7 +33,8 @@ pub(crate) async fn find_store(
     }
 }
 
-/// Opens the store at `url` for an upload. It must have the `id` that the coordinator has found there.
+/// Opens the store at `url` for an upload. Fails unless the store has the `id` that the coordinator of the backup has
+/// found at that URL.
 pub(crate) async fn open_store(config: &Config, url: &str, id: u128) -> Result<BackupStore, UploadError> {
     let url: StoreUrl = url.parse().map_err(UploadError::Failed)?;
     let other = || {

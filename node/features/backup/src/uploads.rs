@@ -23,8 +23,8 @@ use crate::{archive, background};
 
 const MAGIC: &[u8; 4] = b"QBUP";
 const VERSION: u8 = 1;
-/// The maximum number of concurrent uploads. A coordinator runs only one upload per node. The second is for a new
-/// coordinator, while the upload of its predecessor is still running.
+/// The maximum number of concurrent uploads. A coordinator runs only one upload per node. The limit is two, so that a
+/// new coordinator can start an upload while its predecessor's is still running.
 const MAX_RUNNING: usize = 2;
 
 /// Asks a node to upload its replica of a group.

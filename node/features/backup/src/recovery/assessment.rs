@@ -90,7 +90,7 @@ pub(super) struct Assessment<'a> {
 }
 
 /// Returns the replica with the newest log, and whether the survivors are a majority of the voters in that log. Returns
-/// `None` if no survivor has a log, or if they lack a majority and have never received an entry.
+/// `None` if no survivor has a log, or if the survivors lack a majority and the newest log has never received an entry.
 fn newest(surveys: &[Survey], group: GroupId) -> Option<(Held<'_>, bool)> {
     let held = surveys.iter().flat_map(|of| {
         of.replicas.iter().map(|survey| Held {
@@ -177,7 +177,7 @@ impl<'a> Assessment<'a> {
             .map_or(("", ""), |survey| (&survey.cluster_id, &survey.origin))
     }
 
-    /// Whether a backup was made by this cluster.
+    /// Whether a backup was made by this cluster, now or before one of its recoveries.
     pub(super) fn is_own(&self, backup: &Manifest) -> bool {
         let own = instance_name(self.instance().0, self.instance().1);
         backup.cluster == own || is_recovered_from(&own, &backup.cluster)
@@ -205,14 +205,14 @@ impl<'a> Assessment<'a> {
         self.stuck.iter().map(describe).collect()
     }
 
-    /// Returns the groups whose newest surviving replica lacks entries that `backup` has.
+    /// Returns the groups without a majority whose newest surviving replica lacks entries that `backup` has.
     pub(super) fn behind(&self, backup: &Manifest) -> Vec<GroupId> {
         self.survivors_that(|survey| {
             backup.group(survey.group).map(|entry| entry.log_index) > survey.last.map(|last| last.index)
         })
     }
 
-    /// Returns the groups whose newest surviving replica is damaged.
+    /// Returns the groups without a majority whose newest surviving replica is damaged.
     pub(super) fn damaged(&self) -> Vec<GroupId> {
         self.survivors_that(|survey| survey.is_damaged)
     }

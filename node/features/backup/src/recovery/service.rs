@@ -62,8 +62,8 @@ impl Recovery {
             .ok_or_else(|| internal("this node belongs to no cluster"))
     }
 
-    /// Whether a node is reachable and has data. A reachable node without data may be listed as lost, because it could
-    /// wait forever to be admitted.
+    /// Whether a node is reachable and has data. The operator may list a reachable node without data as lost, because
+    /// such a node could wait forever to be admitted to the cluster.
     fn runs_with_data(&self, node: u64) -> bool {
         self.peers.reachable(node) && !self.peers.is_empty(node)
     }
@@ -81,8 +81,8 @@ impl Recovery {
         let own = self.peers.own();
         let view = view.get();
         for &LogKey { group, replica } in self.logs_at_start.iter().filter(|log| log.group != META_GROUP) {
-            // Without a view of the cluster, every log counts, because it is unknown which logs are left over from
-            // removed replicas.
+            // Without a view of the cluster, every log is treated as that of a current replica, because it is unknown
+            // which logs are left over from removed replicas.
             let is_held = view.as_ref().is_none_or(|view| {
                 let info = view.groups.get(&group);
                 info.and_then(|info| info.held_by(own))
@@ -112,7 +112,8 @@ impl Recovery {
         Ok(surveys.collect())
     }
 
-    /// Returns the backup from which the groups without a survivor are restored.
+    /// Returns the backup from which the groups without a survivor are restored. Returns `None` if there are no such
+    /// groups, or if the request asks for no backup.
     async fn source(
         &self,
         request: &PlanRecoveryRequest,
@@ -137,7 +138,7 @@ impl Recovery {
         })
     }
 
-    /// The reasons why a restore may lose less than this recovery.
+    /// Returns warnings about alternatives that may lose less data than this recovery, such as restoring a backup.
     async fn warnings(&self, assessment: &Assessment<'_>) -> Vec<String> {
         let empty = self
             .peers

@@ -12,8 +12,8 @@ use super::assessment::Assessment;
 use crate::background;
 use crate::restore::source_of;
 
-/// The timeout for the store. The store may have been lost together with the nodes, and must not block a recovery that
-/// doesn't need it.
+/// The timeout for finding the newest backup. The store may have been lost together with the nodes, and must not block
+/// a recovery that doesn't need it.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a backup is of no use.
@@ -39,7 +39,8 @@ async fn find(config: &StoreConfig, choice: Choice) -> Result<(BackupStore, Mani
     .await
 }
 
-/// The newest backup, for a comparison with the survivors. `None` if the cluster has none.
+/// Returns the newest backup, for a comparison with the survivors. Returns `None` if there is no store, the store has
+/// no backup, or its newest backup is from another cluster.
 pub(super) async fn newest(
     config: &StoreConfig,
     assessment: &Assessment<'_>,

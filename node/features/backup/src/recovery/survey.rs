@@ -65,7 +65,7 @@ pub(super) struct ReplicaSurvey {
     pub(super) last: Option<LogPosition>,
     /// The voters according to the replica's log: one set, or two during a change.
     pub(super) voters: Vec<Vec<ReplicaId>>,
-    /// The time of the last entry that a shard has applied, in Unix milliseconds.
+    /// For a shard, the time of the last entry that the replica has applied, in Unix milliseconds.
     pub(super) time_ms: Option<i64>,
     /// Whether some of the replica's rows are known to be unreadable.
     pub(super) is_damaged: bool,

@@ -63,7 +63,7 @@ fn unusable(manifest: &Manifest, why: String) -> RestoreError {
 }
 
 impl Restore {
-    /// Finds the backup. It changes nothing.
+    /// Finds and checks the backup, and reads its meta state. Nothing is written.
     pub async fn prepare(
         config: StoreConfig,
         url: StoreUrl,
@@ -142,7 +142,7 @@ impl Restore {
     }
 
     /// Installs the first state of the meta group in this node's empty replica. This call blocks. `new` has the nodes,
-    /// the meta group and the shards of the new cluster, and `instance` is its cluster id and origin.
+    /// the meta group and the shards of the new cluster, and `instance` is the new cluster's id and origin.
     pub fn seed_meta(
         self,
         new: Cluster,
@@ -227,7 +227,7 @@ impl Restore {
         let mut restored = MetaState {
             cluster: Some(new.restored_from(state)),
         };
-        // The shards are there already, so this adds the groups of other kinds.
+        // The shards already exist in `restored`, so in effect this loop adds only the groups of other kinds.
         for group in groups {
             let spread = spread.as_ref().and_then(|spread| spread.assignments.get(&group));
             let nodes = spread.unwrap_or(&nodes).clone();
@@ -246,7 +246,8 @@ impl Restore {
     }
 }
 
-/// Whether a retention hides samples now that it didn't hide at the time of the backup.
+/// Whether the retention now hides samples that it didn't hide at the time of the backup. Samples that expired within
+/// the last `UNREMARKABLE_MS` don't count.
 fn has_expired_since(backup_ms: i64, oldest_ms: i64, retention_ms: u64, now_ms: i64) -> bool {
     let first_expiry_ms = oldest_ms.saturating_add_unsigned(retention_ms).max(backup_ms);
     first_expiry_ms < now_ms - UNREMARKABLE_MS

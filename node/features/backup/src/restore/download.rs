@@ -31,11 +31,11 @@ pub struct Download<'a> {
     pub progress: &'a dyn Fn(f64),
 }
 
-/// The part of one section that a seed still has to download.
+/// The part of one section of a shard's backup that still has to be downloaded.
 struct SectionDownload<'a> {
     prefix: &'a [u8],
-    /// A frame that takes the place of the rows that are not downloaded, because they are already staged or were
-    /// replaced.
+    /// A frame that is written instead of the rows that are not downloaded. Rows are skipped if an earlier attempt has
+    /// already staged them on disk, or if they were replaced.
     skip_frame: Option<Bytes>,
     /// The objects with the remaining rows. The first `skipped_rows` rows of the first object are already staged.
     objects: &'a [ObjectRef],
@@ -93,7 +93,7 @@ impl Download<'_> {
         }
     }
 
-    /// Passes on the chunks of the snapshot of a group that is not a shard.
+    /// Calls `take` with each chunk of the group's snapshot. The group must not be a shard.
     pub fn read_chunks(
         &self,
         mut take: impl FnMut(Bytes) -> Result<(), RestoreError>,

@@ -22,7 +22,8 @@ pub use seeded::Seeder;
 pub(crate) use split::source_of;
 pub use split::{AskedShards, unresumed_shards};
 
-/// How long after a restore the backup's samples that are older than the retention stay hidden before they are deleted.
+/// For this long after a restore, the backup's samples that are older than the retention are only hidden, and not yet
+/// deleted.
 pub(crate) const HOLD_MS: i64 = 24 * 3_600_000;
 
 /// Returns the backup that the cluster with these documents was restored from. Returns `None` if it wasn't restored, or

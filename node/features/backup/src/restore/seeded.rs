@@ -73,7 +73,7 @@ impl Seeder {
             .map(|initial| initial.replica)
             .collect();
         let is_member = info.members().any(|(held, _)| held.replica == replica.replica);
-        // Only an empty initial member needs a seed. Any other replica gets its data from its leader.
+        // Only an initial member that has no data yet needs a seed. Any other replica gets its data from its leader.
         if !is_member || !initial_replicas.contains(&replica.replica) || machine.durable()?.position.is_some()
         {
             return Ok(());
@@ -82,8 +82,8 @@ impl Seeder {
         let Some(seeds) = seeds.filter(|seeds| seeds.groups.contains_key(&replica.group)) else {
             return Ok(());
         };
-        // Wait until this node has restarted with the recovery plan. Until then, the node still uses the series ids of
-        // the lost shard, and the new shard assigns those ids to other series.
+        // Refuse to open the replica until this node has restarted with the recovery plan. Until then, the node still
+        // uses the series ids of the lost shard, and the new shard assigns those ids to other series.
         if self.instance != seeds.instance && !is_recovered_from(&self.instance, &seeds.instance) {
             return Err(io::Error::other(
                 "it waits for this node to apply the plan of `quorate cluster recover`",

@@ -16,7 +16,7 @@ use crate::documents::{Document as _, Quiet};
 /// The number of shards that a node requests for a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AskedShards {
-    /// The node has only the default, and accepts the existing number of shards.
+    /// The setting has its default value, so the node accepts the existing number of shards.
     None,
     /// The number comes from a file or the environment. Users write such settings for new clusters too, so a number
     /// that doesn't fit the backup must not prevent the restore of a lost cluster.
@@ -57,7 +57,7 @@ impl AskedShards {
     }
 }
 
-/// The number of shards of a cluster that was restored and hasn't been resumed.
+/// Returns the number of shards if the cluster was restored and `quorate cluster resume` hasn't been run yet.
 pub fn unresumed_shards(cluster: &Cluster) -> Option<u32> {
     restored_backup(&cluster.documents)?;
     Quiet::read(&cluster.documents).ok()??;

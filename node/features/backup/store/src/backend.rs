@@ -28,7 +28,7 @@ use crate::{bucket, paced};
 
 /// The timeout of a request including all its retries. It also applies to a file system that hangs.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
-/// The most characters of a server's error that are reported. A server may respond with a whole page.
+/// The maximum number of characters that are reported from a server's error. A server may respond with a whole page.
 const MAX_DETAIL_CHARS: usize = 600;
 /// The phrases, in lower case, by which GCS, Azure, R2, S3 and MinIO report that an object is immutable. The HTTP
 /// statuses don't help, because other refusals have the same ones.
@@ -49,7 +49,7 @@ pub(crate) struct Backend {
     objects: Arc<dyn ObjectStore>,
     /// The directory of the store, or `None` for a bucket.
     directory: Option<PathBuf>,
-    /// Whether the directory shares its disk with the journal of this node.
+    /// Whether large writes are throttled, because the directory shares its disk with the journal of this node.
     pub(crate) is_paced: bool,
     url: Arc<str>,
     #[cfg(test)]
@@ -189,7 +189,7 @@ impl Backend {
             .ok_or_else(|| StoreError::Missing(self.location(path)))
     }
 
-    /// Reads a range of an object. Returns fewer bytes if the object ends before the range does.
+    /// Reads a range of an object. Returns fewer bytes, possibly none, if the object ends before the range does.
     pub(crate) async fn get_range(
         &self,
         path: &str,
@@ -203,7 +203,7 @@ impl Backend {
                 Err(error) if status_of(&error) == Some(StatusCode::RANGE_NOT_SATISFIABLE) => {
                     Ok(Some(Bytes::new()))
                 }
-                // For a directory, there is no specific error for a range beyond the end.
+                // A directory store has no specific error for a range beyond the end, so check the object's size.
                 Err(_)
                     if self.directory.is_some() && self.objects.head(&location).await?.size < range.end =>
                 {
@@ -274,7 +274,7 @@ impl Backend {
         self.request(("write", path), put).await
     }
 
-    /// Deletes an object unless it is still immutable, and says whether it is gone.
+    /// Deletes an object unless it is still immutable. Returns whether the object is gone.
     pub(crate) async fn delete_if_mutable(&self, path: &str) -> Result<bool, StoreError> {
         let delete = async {
             #[cfg(test)]
@@ -393,8 +393,8 @@ fn reason_in(text: &str, status: StatusCode) -> Option<String> {
     ))
 }
 
-/// Returns the text on one line and without secrets. Azure's credentials may be in the parameters of URLs, and S3
-/// repeats credentials after its message.
+/// Returns the text on one line, without secrets, and truncated to `MAX_DETAIL_CHARS`. Azure's credentials may be in
+/// the parameters of URLs, and S3 repeats credentials after its message.
 fn without_secrets(text: &str) -> String {
     let text = text.split_once("</Message>").map_or(text, |(said, _)| said);
     let words = text.split_whitespace().map(|word| match word.split_once('?') {

@@ -51,7 +51,7 @@ struct Settings<'a> {
 pub(crate) enum Retries {
     /// The pauses add up to 10 s at least, and to about 25 s on average.
     Many,
-    /// The pauses add up to less than 2 s, so that a query fails with the server's reason.
+    /// The pauses add up to less than 2 s, so that a query fails with the server's error instead of a timeout.
     Few,
 }
 

@@ -23,7 +23,8 @@ pub(crate) struct Catalog {
     /// The time that the store's owners have counted on their monotonic clocks. It never runs faster than real time.
     pub(crate) elapsed_ms: u64,
     pub(crate) marks: BTreeMap<BackupId, Marks>,
-    /// Set if the object `owner` couldn't be replaced. Holds the cluster that the object names, and the real owner.
+    /// Set if the store changed its owner, but the object `owner` couldn't be replaced. Holds the cluster that the
+    /// object names, and the real owner.
     pub(crate) successor: Option<(String, String)>,
 }
 
@@ -66,8 +67,8 @@ impl Contents {
         )
     }
 
-    /// Returns the backups that thinning considers, the oldest first. Damaged backups are left out: they can't replace
-    /// another backup, and they may still be repaired.
+    /// Returns the backups that thinning considers, the oldest first. Backups that are marked as deleted are left out.
+    /// So are damaged backups, because they can't replace another backup and may still be repaired.
     pub(crate) fn readable(&self) -> impl Iterator<Item = &Manifest> {
         let manifests = self.manifests.values().flatten();
         manifests.filter(|manifest| !self.marks(manifest.id).is_deleted)
@@ -146,8 +147,8 @@ impl BackupStore {
         Ok((version.number, stored))
     }
 
-    /// Changes the catalog, and returns the contents afterwards. `change` is applied to the newest version until it changes
-    /// nothing, so it must be idempotent.
+    /// Changes the catalog, and returns the contents afterwards. `change` is applied repeatedly, each time to the
+    /// newest version, until it changes nothing. So it must be idempotent.
     pub(crate) async fn change_catalog(
         &self,
         mut change: impl FnMut(&mut Contents) -> Result<(), StoreError>,

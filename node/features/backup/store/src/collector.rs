@@ -13,9 +13,11 @@ use crate::retention::GRACE_MS;
 use crate::store::{BackupStore, CONCURRENT_REQUESTS};
 
 pub(crate) const UNUSED: &str = "unused";
-/// The list of unused objects that release 0.6.0 wrote. Its time comes from a wall clock.
+/// The path of the list of unused objects that release 0.6.0 wrote. That list isn't used, because its time comes from a
+/// wall clock.
 const FORMER_LIST: &str = "garbage";
-/// The most unused objects that one pass lists, so that the list fits into an object. The rest wait for a later pass.
+/// The maximum number of unused objects that one pass lists, so that the list fits into an object. The rest wait for a
+/// later pass.
 const MAX_MARKED: usize = 1_000_000;
 
 /// The group and the name of an object.
@@ -47,7 +49,7 @@ pub struct Collected {
 }
 
 impl BackupStore {
-    /// Returns the next pass if the grace period has elapsed since the last pass. Elapsed time is counted by
+    /// Returns the next pass, or `None` if the last pass was less than a grace period ago. Elapsed time is counted by
     /// [`thin_out`](Self::thin_out).
     pub async fn due_pass(&self) -> Result<Option<Pass>, StoreError> {
         let elapsed_ms = self.catalog().await?.elapsed_ms;
@@ -122,7 +124,7 @@ impl BackupStore {
         Ok((collected, immutable))
     }
 
-    /// The objects that no backup names, with their sizes. It fails unless it can read every manifest and index.
+    /// Returns the objects that no backup names, with their sizes. Fails if any manifest or index can't be read.
     pub(crate) async fn unnamed_objects(&self) -> Result<Vec<(ObjectName, u64)>, StoreError> {
         let mut unnamed = self.backend.list(OBJECTS).await?;
         let mut manifests = self.manifests().await?;
@@ -141,7 +143,7 @@ impl BackupStore {
                 unnamed.remove(&object.path());
             }
         }
-        // Leave foreign files alone, which are those whose paths no backup would use.
+        // Leave foreign files alone. A file is foreign if its path isn't a valid path for an object.
         let written = unnamed
             .iter()
             .filter_map(|(path, bytes)| Some((object_at(path)?, *bytes)));

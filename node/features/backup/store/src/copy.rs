@@ -17,7 +17,7 @@ use crate::rekey::KeyChange;
 use crate::retention::Hold;
 use crate::store::{BackupStore, StoreLocation};
 
-/// How many objects are in memory at a time.
+/// The maximum number of objects that are in memory at a time.
 const IN_FLIGHT: usize = 4;
 
 /// The progress of a copy.
@@ -85,8 +85,8 @@ impl BackupStore {
         recheck: Recheck,
         progress: impl FnMut(CopyProgress),
     ) -> Result<Copied, StoreError> {
-        // If a cluster owns the target, leave its key alone. That cluster's nodes may lack the first key of this
-        // machine's key file.
+        // If a cluster owns the target, leave the target's key alone. That cluster's nodes may lack the first key of
+        // this machine's key file.
         let change = if target.has_owner().await? {
             KeyChange::None
         } else {
@@ -106,7 +106,7 @@ impl BackupStore {
         let mut copied = self.copy_objects(target, lacking, progress).await?;
         copied.backups = manifests.keys().copied().collect();
         // Copy the marks before the manifests. The target's catalog may still mark a backup as deleted, and the
-        // target's owner would then delete the new copy of its manifest at once.
+        // target's owner would then delete the newly copied manifest at once.
         self.copy_marks(target, &copied.backups).await?;
         for (id, manifest) in manifests {
             // An intact manifest isn't written again, because the target may be immutable.
@@ -172,8 +172,8 @@ impl BackupStore {
         }
     }
 
-    /// Deletes the backups and the objects in `copy` that this store no longer has. A backup that is held there stays, with
-    /// its objects.
+    /// Deletes the backups and the objects in `copy` that this store no longer has. A backup that is held in `copy`
+    /// stays, with its objects.
     pub async fn pass_deletions_on(&self, copy: &BackupStore) -> Result<Followed, StoreError> {
         self.check_follower(copy).await?;
         let mut gone = copy.list().await?;
@@ -194,7 +194,8 @@ impl BackupStore {
         followed.deleted.retain(|id| !followed.immutable.contains(id));
 
         let mut unnamed = copy.unnamed_objects().await?;
-        // Objects that this store still has are kept. Another run may be copying them, and no manifest names them yet.
+        // Keep the objects that this store still has. A concurrent copy may be writing them, in which case no manifest
+        // in `copy` names them yet.
         let present = self.backend.list(OBJECTS).await?;
         unnamed.retain(|((group, name), _)| !present.contains_key(&path_of(*group, *name)));
         (followed.collected, _) = copy.delete_objects(unnamed).await?;

@@ -65,7 +65,7 @@ pub enum StoreError {
         /// What the store or the system says.
         detail: String,
     },
-    /// The bucket throttles, fails or is unreachable, and has done so through all retries. It may work later.
+    /// The bucket was throttling, failing or unreachable during all retries. It may work later.
     #[error(
         "can't {action} {location}: {detail}; check that the store is reachable and working, and try again"
     )]

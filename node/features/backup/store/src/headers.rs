@@ -11,11 +11,11 @@ pub(crate) const HEADERS: [&str; 2] = ["store", "store.copy"];
 /// Whether a header can be opened with the key file, and by which key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeaderState {
-    /// The first key of the key file opens the header.
+    /// The first key of the key file opens the header. A key file has one key per line.
     Current,
-    /// A later line of the key file opens the header.
+    /// A later key of the key file opens the header.
     FormerKey,
-    /// The header is intact, and no line of the key file opens it.
+    /// The header is intact, and no key of the key file opens it.
     OtherKey,
     /// The header is missing or damaged.
     Broken,
@@ -32,7 +32,7 @@ impl HeaderState {
         }
     }
 
-    /// Whether a line of the key file opens the header.
+    /// Whether any key of the key file opens the header.
     pub fn opens(self) -> bool {
         matches!(self, HeaderState::Current | HeaderState::FormerKey)
     }

@@ -13,7 +13,7 @@ const MAGIC: &[u8; 3] = b"QBS";
 const VERSION: u8 = 1;
 const PLAIN: u8 = 0;
 const WRAPPED: u8 = 1;
-/// The shortest key that is accepted. A key isn't stretched like a password, so it has to be long.
+/// The minimum length of a key in the key file. Unlike a password, the key isn't stretched, so it has to be long.
 const MIN_SECRET_BYTES: usize = 32;
 
 pub(crate) type Salt = [u8; 32];
@@ -35,7 +35,8 @@ impl Cipher {
         Nonce::assume_unique_for_key(nonce)
     }
 
-    /// Encrypts `bytes` and appends the tag. No `number` may be used twice.
+    /// Encrypts `bytes` and appends the authentication tag. `number` is the nonce, so it must not be used twice with
+    /// one cipher.
     pub(crate) fn seal(
         &self,
         (location, number): (&str, u64),
@@ -95,7 +96,8 @@ impl Keys {
         }
     }
 
-    /// The name of an object with this content. Without the key, it reveals nothing about the content.
+    /// Returns the name of an object with this content. To someone without the key, the name reveals nothing about the
+    /// content.
     pub(crate) fn name(&self, content: &[u8]) -> Name {
         let mut name = Name::default();
         name.copy_from_slice(&hmac::sign(&self.names, content).as_ref()[..size_of::<Name>()]);
@@ -120,7 +122,8 @@ impl Keys {
         Ok(header)
     }
 
-    /// The keys in a header, and the position of the secret that has opened it.
+    /// Returns the keys in a header, and the index in `secrets` of the secret that opened it. The index is 0 for an
+    /// unencrypted header.
     pub(crate) fn of_header(header: &[u8], secrets: &[Secret]) -> Result<(Keys, usize), HeaderError> {
         let (body, crc) = header.split_last_chunk::<4>().ok_or(HeaderError::Damaged)?;
         let body = body

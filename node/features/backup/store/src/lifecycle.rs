@@ -27,7 +27,7 @@ pub enum State {
     EndOfHistory,
     /// The backup is thinned. It can still be read by its name, and putting a hold on it undoes the thinning.
     Thinned {
-        /// The time that must still elapse before the backup is removed, as of the last thinning.
+        /// The time that must still elapse before the backup is removed, as of the last run of `thin_out`.
         left_ms: u64,
     },
     /// The backup is removed as soon as the store allows it.
@@ -64,7 +64,7 @@ pub struct Listed {
 pub struct Thinned {
     /// The backups that were removed for good.
     pub removed: Vec<BackupId>,
-    /// The backups that each end a former history, except those whose hold was released.
+    /// The last backup of each former history, unless an administrator has held, released or deleted it.
     pub ends_of_histories: Vec<BackupId>,
 }
 
@@ -110,13 +110,13 @@ impl BackupStore {
         Ok(ids.filter_map(|id| contents.listed(*id)).collect())
     }
 
-    /// Returns the backups that each end a former history, except those whose hold was released.
+    /// Returns the last backup of each former history, unless an administrator has held, released or deleted it.
     pub async fn ends_of_histories(&self) -> Result<Vec<BackupId>, StoreError> {
         Ok(self.contents().await?.in_state(State::EndOfHistory))
     }
 
-    /// Returns the manifest of the chosen backup. If it is damaged, this doesn't fall back to an older backup. A
-    /// thinned backup is found only by its name, because it may be removed soon.
+    /// Returns the manifest of the chosen backup. If it is damaged, this doesn't fall back to an older backup.
+    /// `Choice::Before` skips thinned and deleted backups, because they may be removed soon.
     pub async fn find(&self, choice: Choice) -> Result<Manifest, StoreError> {
         let mut ids = self.backups().await?;
         if let Choice::Before(until_ms) = choice {
@@ -137,8 +137,9 @@ impl BackupStore {
                 Choice::Before(until_ms) => until_ms,
                 Choice::Newest | Choice::Named(_) => i64::MAX,
             };
-            // If a clock was ahead, the time in a backup's name can be later than the time at which it was made. So the
-            // name is compared only if the manifest is damaged.
+            // Compare `until_ms` with the manifest's `finished_ms`, and with the time in the backup's name only if the
+            // manifest is damaged. If a clock was ahead, the name can be later than the time at which the backup was
+            // made.
             match self.manifest(id).await {
                 Ok(manifest) if manifest.finished_ms > until_ms => {}
                 Err(error) if error.is_damage() && id.0 > until_ms => {}
@@ -221,9 +222,9 @@ impl BackupStore {
         ids.iter().map(|id| self.deletable(&contents, *id)).collect()
     }
 
-    /// Permanently deletes either all of these backups or none. Returns the backups that an immutable store keeps for
-    /// now. The [collector](Self::collect) deletes their objects later. If the store is both full and immutable, the
-    /// call fails after the mutable backups are deleted.
+    /// Permanently deletes these backups, or none of them if any is missing, held or the newest. Returns the backups
+    /// that an immutable store keeps for now. The [collector](Self::collect) deletes the backups' objects later. If the
+    /// store is both full and immutable, the call fails after the mutable backups are deleted.
     pub async fn delete(&self, ids: &[BackupId]) -> Result<Vec<BackupId>, StoreError> {
         let unwritten = Unwritten::default();
         let mut is_repeated = false;
@@ -283,8 +284,9 @@ impl BackupStore {
             .collect())
     }
 
-    /// Thins the backups that aren't kept, and removes those whose grace period is over. Only the owner may call this.
-    /// `elapsed` is an amount of monotonic time, and must not include time that an earlier call has counted.
+    /// Thins the backups that `config` doesn't keep, and removes thinned backups whose grace period is over. Only the
+    /// owner may call this. `elapsed` is an amount of monotonic time, and must not include time that an earlier call
+    /// has counted.
     pub async fn thin_out(
         &self,
         config: &BackupConfig,

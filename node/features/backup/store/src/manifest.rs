@@ -153,9 +153,10 @@ pub struct SectionEntry {
     /// Identifies the section. Its meaning depends on the kind of the group.
     pub prefix: Vec<u8>,
     /// The meaning depends on the section.
-    /// - For rows that never change, a later section with the same prefix and source has the same objects.
-    /// - For an archived item, this is an index of the group's log at which the group doesn't list the item yet, so the
-    ///   other sections have its data too.
+    /// - For rows that never change, this identifies their content: a section of a later backup with the same prefix
+    ///   and source has the same objects.
+    /// - For an archived item, this is set if the item is only prepared. It is an index of the group's log at which the
+    ///   group doesn't list the item yet, so the other sections still have the item's data.
     pub source: Option<u64>,
     /// The objects, in the order of their rows.
     pub objects: Vec<ObjectRef>,
@@ -166,7 +167,8 @@ pub struct SectionEntry {
 const ARCHIVED: u8 = 0xac;
 
 impl SectionEntry {
-    /// The section of an item. Its first object is the directory, and a finished backup names the others too.
+    /// Returns the section of an item. Its only object is the item's directory. The item's other objects are added
+    /// before the backup is finished.
     pub(crate) fn of_item(item: &ItemRef) -> SectionEntry {
         let mut prefix = vec![ARCHIVED];
         item.encode(&mut prefix);
@@ -269,12 +271,12 @@ impl Manifest {
         self.groups.iter().find(|entry| entry.group == group)
     }
 
-    /// Whether this backup belongs to the history of `earlier`, and so has all of its data that the cluster hasn't
-    /// deleted since.
+    /// Whether this backup belongs to the history of `earlier`, and so has all the data of `earlier` that the cluster
+    /// hasn't deleted since.
     ///
-    /// A restore, a recovery and a new cluster are each detected by their new origin. Old clusters have no origin, and
-    /// disks that were rolled back to a snapshot keep theirs. These cases are detected by the log index of the first
-    /// group, which otherwise grows with every backup.
+    /// A restore, a recovery and a new cluster are each detected by their new origin. But old clusters have no origin,
+    /// and disks that were rolled back to a snapshot keep their origin. These two cases are detected by a decrease in
+    /// the log index of the first group, which otherwise grows with every backup.
     pub(crate) fn continues(&self, earlier: &Manifest) -> bool {
         let position = |manifest: &Manifest| manifest.groups.first().map(|entry| entry.log_index);
         self.cluster == earlier.cluster && position(self) >= position(earlier)

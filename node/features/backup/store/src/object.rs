@@ -19,11 +19,11 @@ const MIN_FRAME_BYTES: usize = 4 << 10;
 /// leaves no parts behind. Objects are small because, if the store shares the node's disk, syncs of the Raft log wait
 /// while one is written.
 const FULL_BYTES: usize = 4 << 20;
-/// The most bytes of rows in an object. Only the index of a very large shard comes near it.
+/// The maximum total size of the rows in an object. Only the index of a very large shard comes near it.
 const MAX_ROWS_BYTES: usize = 64 << 20;
-/// The largest object after encryption, which allows for rows that can't be compressed.
+/// The maximum size of an object after encryption. It allows for rows that can't be compressed.
 pub(crate) const MAX_OBJECT_BYTES: usize = MAX_ROWS_BYTES + (1 << 20);
-/// The number under which the footer is sealed.
+/// The frame number that is used to encrypt the footer.
 const FOOTER: u64 = u64::MAX;
 /// The compression level. Samples are packed already, so higher levels gain little.
 const ZSTD_LEVEL: i32 = 1;
@@ -47,7 +47,7 @@ pub(crate) struct Layout {
 /// Keys with their values, in the order in which they were added.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Rows {
-    /// For each row, the key and the value, each after its length as `u32`.
+    /// For each row, the key and the value, each preceded by its length as `u32`.
     bytes: Vec<u8>,
     frame_starts: Vec<usize>,
 }

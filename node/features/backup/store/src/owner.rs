@@ -48,7 +48,8 @@ impl BackupStore {
                 owner: owner.clone(),
             });
         }
-        // Earlier releases read only the object `owner`, so the catalog is used only if that object can't be replaced.
+        // Record the new owner in the catalog only if the object `owner` can't be replaced, because earlier releases
+        // read only that object.
         let next = match self.backend.put(OWNER, claim).await {
             Err(StoreError::Immutable { .. }) => Some((named, own.to_owned())),
             replaced => replaced.map(|()| None)?,

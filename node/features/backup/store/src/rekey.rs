@@ -39,13 +39,13 @@ impl BackupStore {
         self.headers.into_iter().any(HeaderState::has_another_key)
     }
 
-    /// A header that the first key of the key file opens.
+    /// Creates a new header that the first key of the key file opens.
     pub fn new_header(&self) -> Result<Vec<u8>, StoreError> {
         self.keys.header(self.secrets.first(), rand::random())
     }
 
-    /// Rewrites the headers that are missing or damaged, and changes the key. Only the owner may change the key, unless
-    /// the store has no owner.
+    /// Rewrites the headers that are missing or damaged, and changes the key as far as `change` says. Only the owner
+    /// may change the key, unless the store has no owner.
     pub async fn mend_headers(&mut self, change: KeyChange) -> Result<(), StoreError> {
         let kept = self.header_to_keep();
         for at in (0..HEADERS.len()).rev() {

@@ -45,7 +45,7 @@ pub struct Candidate {
     pub thinned_for_ms: u64,
 }
 
-/// Why a backup is kept. If there are several reasons, the first one counts.
+/// Why a backup is kept. If there are several reasons, the first one in this list is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kept {
     /// An administrator holds the backup.
@@ -98,8 +98,8 @@ pub fn thin(backups: &[Candidate], config: &BackupConfig, now_ms: i64) -> Vec<Ve
     for (at, why) in by_schedule(&dated, config) {
         kept.add(at, why);
     }
-    // The age of misdated backups is unknown, so the schedule is applied to them separately. Each is kept until
-    // correctly dated backups from `keep_daily` different days follow it.
+    // The age of misdated backups is unknown, so the schedule is applied to them separately. Each one that it selects
+    // is kept until correctly dated backups from `keep_daily` different days, but at least two, follow it.
     for (at, _) in by_schedule(&misdated, config) {
         let later = dated.iter().filter(|(other, _)| *other > at);
         let days: BTreeSet<i64> = later.map(|(_, backup)| period_of(backup, DAY_MS)).collect();
@@ -158,8 +158,8 @@ fn period_of(backup: &Candidate, period_ms: i64) -> i64 {
         .div_euclid(period_ms)
 }
 
-/// The backups that the configuration keeps. Only periods with a backup count, so a long outage doesn't empty the store.
-/// In each period, every history keeps its own last backup.
+/// Returns the backups that the configuration keeps, each with the reason. Only periods with a backup count, so a long
+/// outage doesn't empty the store. In each period, every history keeps its own last backup.
 fn by_schedule(backups: &[Ranked], config: &BackupConfig) -> Vec<(usize, Kept)> {
     let mut kept = Vec::new();
     for (count, period_ms, why) in [
@@ -288,7 +288,7 @@ mod tests {
     #[test]
     fn the_last_backup_of_a_former_history_stays_until_it_is_released() {
         let mut model = Model::default();
-        // The first cluster takes its store back in the end.
+        // The last backup is made by the first cluster, which has taken its store back.
         for (time_ms, history) in [(1, 7), (2, 7), (3, 5), (4, 5), (5, 7)] {
             model.history = history;
             model.back_up(time_ms, true);

@@ -28,7 +28,7 @@ const STORE_ID: &[u8] = b"id";
 const VALUE_V1: &[u8] = &[1];
 /// The number of objects that a reader fetches ahead of the object that it is processing.
 const READ_AHEAD: usize = 2;
-/// How many small objects are requested at a time.
+/// The maximum number of small objects that are requested at a time.
 pub(crate) const CONCURRENT_REQUESTS: usize = 8;
 
 /// A store whose key is known. Clones share its connections.
@@ -36,7 +36,8 @@ pub(crate) const CONCURRENT_REQUESTS: usize = 8;
 pub struct BackupStore {
     pub(crate) backend: Backend,
     pub(crate) keys: Arc<Keys>,
-    /// A header that opened the store. Until a key change is complete, it is the one with the former key.
+    /// A header that opened the store. Until a key change is complete, this is the header that is wrapped with the
+    /// former key.
     pub(crate) header: Bytes,
     /// The states of the headers, in the order of [`HEADERS`].
     pub(crate) headers: [HeaderState; 2],

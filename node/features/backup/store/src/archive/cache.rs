@@ -91,19 +91,19 @@ impl DiskCache {
         self.state.lock().bytes()
     }
 
-    /// Returns how much the cache can hold now. On a disk that is nearly full, that is only what it already holds.
+    /// Returns how many bytes the cache may hold now. This is less than the configured size if the disk is nearly full.
     pub(super) fn capacity(&self) -> u64 {
         self.capacity_with(self.bytes())
     }
 
-    /// Returns the capacity of a cache that holds `bytes`. The cache takes at most half of the space that it and the
-    /// node compete for, so it shrinks before the disk is full.
+    /// Returns the capacity if the cache currently holds `bytes`. The cache takes at most half of the sum of its own
+    /// size and the disk's headroom, so it shrinks before the disk is full.
     fn capacity_with(&self, bytes: u64) -> u64 {
         let headroom_bytes = (self.space.headroom_bytes)().unwrap_or(u64::MAX);
         self.space.bytes.min(headroom_bytes.saturating_add(bytes) / 2)
     }
 
-    /// Frees the space that the node now needs.
+    /// Drops the oldest files until the cache is within its capacity, which decreases as the disk fills up.
     pub(super) fn shrink(&self) {
         let mut state = self.state.lock();
         let capacity = self.capacity_with(state.bytes());

@@ -1,4 +1,7 @@
 //! Finds the backups that still have the data of lost items, and puts a hold on those backups (ARC-12).
+//!
+//! An item is first *prepared*: it is in the store, and the group still has the data locally. Later it is *listed*: the
+//! group refers to the item instead of the local data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +28,7 @@ pub struct Fallback {
 }
 
 impl BackupStore {
-    /// The best fallback of each lost item that has one.
+    /// Returns the best fallback for each lost item that has one.
     pub async fn fallbacks(&self, lost: &[LostItem]) -> Result<BTreeMap<ItemRef, Fallback>, StoreError> {
         let contents = self.contents().await?;
         let mut fallbacks = BTreeMap::new();
@@ -36,7 +39,8 @@ impl BackupStore {
         Ok(fallbacks)
     }
 
-    /// Reads the group's indexes from the oldest backup on, until each of the `sought` items is listed.
+    /// Finds the fallbacks of one group's items. Reads the group's indexes from the oldest backup on, and stops
+    /// searching for an item at the first backup that lists it.
     async fn fallbacks_in(
         &self,
         group: u32,

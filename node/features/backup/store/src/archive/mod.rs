@@ -1,5 +1,5 @@
-//! The archive in a store: items whose rows are objects like those of backups, and whose directories allow reading single
-//! frames of them.
+//! The archive in a store. The rows of an item are stored in objects, like those of backups. Each item has a directory,
+//! with which single frames of these objects can be read.
 
 mod cache;
 mod directory;

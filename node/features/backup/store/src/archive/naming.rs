@@ -1,5 +1,5 @@
-//! Adds all objects of a group's archived items to the index of a backup. Garbage collection, copying and verification
-//! then treat them like any other objects (ARC-6).
+//! Adds all objects of a group's archived items to the index of a backup, which then *names* these items. Garbage
+//! collection, copying and verification then treat the objects like any others (ARC-6).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -57,7 +57,8 @@ struct Found {
 
 impl BackupStore {
     /// Replaces the index of a group by an index that names every object of the group's items and of the `prepared`
-    /// items. `previous` is the group's index in the last backup.
+    /// items, which are in the store but which the group may not use yet. `previous` is the group's index in the last
+    /// backup.
     pub async fn name_items(
         &self,
         entry: &mut GroupEntry,
@@ -115,8 +116,8 @@ impl BackupStore {
         Ok(named)
     }
 
-    /// Reads the index of a group, with all objects of its items. After a recovery, release 0.7.0 may have named only
-    /// their directories.
+    /// Reads the index of a group, and completes it with all objects of its items. After a recovery, release 0.7.0 may
+    /// have written an index that names only the items' directories.
     pub(crate) async fn whole_index(&self, object: &ObjectRef) -> Result<GroupIndex, StoreError> {
         let mut index = self.index(object).await?;
         for section in &mut index.sections {
@@ -138,7 +139,7 @@ impl BackupStore {
         Ok(directory.objects.into_iter().map(|(object, _)| object).collect())
     }
 
-    /// Whether the store has the directory of an item.
+    /// Whether the store has an intact directory of the item.
     pub async fn has_item(&self, item: &ItemRef) -> Result<bool, StoreError> {
         self.is_intact(&directory_object(item).path()).await
     }
@@ -202,7 +203,7 @@ impl BackupStore {
         Ok(sections.filter_map(SectionEntry::item).collect())
     }
 
-    /// Whether an object of an item is missing or damaged now. It reads all of them.
+    /// Whether an object of an item is missing or damaged now. This reads all of the item's objects.
     pub async fn is_lost(&self, item: ItemRef) -> Result<bool, StoreError> {
         let check = ItemCheck {
             recheck: Recheck::ALL,
@@ -232,8 +233,8 @@ impl BackupStore {
             copied_bytes: 0,
         };
         let mut problems = Vec::new();
-        // A known section with only one object is incomplete: the directory was lost, so the other objects couldn't be
-        // named.
+        // Reuse the list of objects from the last backup, unless it has only one object. Such a list is incomplete: the
+        // directory was lost, so the other objects couldn't be named.
         if let Some(objects) = known.filter(|objects| objects.len() > 1) {
             found.section.objects = objects;
         } else {
@@ -254,7 +255,7 @@ impl BackupStore {
             }
             let checked = match (self.check(object).await, check.source) {
                 (Err(error), Some(source)) if error.is_damage() => source.copy_object(object, self).await,
-                // The error is only recorded, because otherwise every later backup would fail at the same object.
+                // Record the error instead of returning it. Otherwise every later backup would fail at the same object.
                 (Err(error @ StoreError::Request { .. }), _) if seems_intact => {
                     found.unreadable = Some(error);
                     continue;

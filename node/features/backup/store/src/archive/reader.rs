@@ -24,20 +24,20 @@ use crate::store::BackupStore;
 
 /// The timeout of a request including its retries. A query waits for it, and may then try another replica.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-/// The most concurrent requests of one call, such as a query's prefetch. `MAX_REQUESTS` is the limit for the whole
-/// node.
+/// The maximum number of concurrent requests of one call, such as a query's prefetch. `MAX_REQUESTS` is the limit for
+/// the whole node.
 const REQUESTS_PER_READER: usize = 32;
 const MAX_REQUESTS: usize = 64;
 /// The maximum size of a range request that fetches several adjacent frames.
 const RANGE_BYTES: usize = 1 << 20;
-/// The largest prefetch. It is limited because a query can't be cancelled during a prefetch.
+/// The maximum size of a prefetch. It is limited because a query can't be cancelled during a prefetch.
 const MAX_PREFETCH_BYTES: u64 = 256 << 20;
 /// One prefetch may fill at most `1 / CACHE_PER_PREFETCH_BYTE` of the cache.
 const CACHE_PER_PREFETCH_BYTE: u64 = 8;
 /// The memory limit for the cache of decoded directories.
 const DIRECTORIES_BYTES: usize = 16 << 20;
-/// The memory for the frames that were last read from the disk cache. Neighbouring series share a frame, and each would
-/// otherwise copy and check it again.
+/// The memory limit for the frames that were last read from the disk cache. Neighbouring series share a frame, which
+/// would otherwise be copied and checksummed again for each series.
 const FRAMES_BYTES: usize = 16 << 20;
 /// The frame number under which the disk cache stores an item's directory.
 const DIRECTORY: usize = usize::MAX;
@@ -117,13 +117,13 @@ pub struct ArchiveReads {
     pub lost_reads: u64,
     /// The bytes that the store has sent.
     pub read_bytes: u64,
-    /// The reads of frames that an earlier read had brought into the cache.
+    /// The reads of cached frames that had been read before. The first read of a prefetched frame doesn't count.
     pub cache_hits: u64,
     /// The frames that were read from the store.
     pub cache_misses: u64,
     /// The size of the cache now.
     pub cache_bytes: u64,
-    /// The most that the cache may hold now.
+    /// The maximum size that the cache may have now.
     pub cache_capacity_bytes: u64,
 }
 
@@ -150,7 +150,8 @@ impl FrameRun {
         self.directory.frames.get(self.frames.clone()).unwrap_or_default()
     }
 
-    /// Adds the next frame to the run, if it fits into the same request.
+    /// Adds `frame` to the run if it directly follows the run and fits into the same request. Returns whether it was
+    /// added.
     fn extend(&mut self, item: &ItemRef, frame: usize) -> bool {
         let fits = |(first, next): (&FrameLocation, &FrameLocation)| {
             first.object == next.object && next.sealed.end - first.sealed.start <= RANGE_BYTES
@@ -367,7 +368,8 @@ impl Archive for ArchiveReader {
 }
 
 impl Shared {
-    /// Sends a request to each store in turn. An object counts as lost only if every store reports it as lost.
+    /// Tries the request on each store in turn, until one succeeds. An object counts as lost only if every store
+    /// reports it as lost.
     async fn request<T, F>(&self, path: &str, request: impl Fn(BackupStore) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
@@ -404,7 +406,7 @@ impl Shared {
         Err(error)
     }
 
-    /// The rows of a frame, and whether they were read before.
+    /// Returns the rows of a frame if it is cached, and whether they were read before.
     fn cached_frame(&self, key: Key) -> Option<(Bytes, bool)> {
         let in_memory = self.frames.lock().get(&key);
         in_memory.map(|rows| (rows, true)).or_else(|| {
@@ -493,8 +495,8 @@ impl Shared {
         if let Some(frames) = header.last_chunk().and_then(open) {
             return Ok(frames);
         }
-        // Another version of Quorate may also have compressed the rows differently. Read the whole object to
-        // distinguish that from damage.
+        // The object may also have been written by another version of Quorate, which compressed the rows differently.
+        // Read the whole object to distinguish that from damage.
         let whole = store.read(path).await?;
         let whole_bytes = run.directory.objects[first.object].0.bytes;
         self.counters.read_bytes.fetch_add(whole_bytes, Relaxed);

@@ -66,7 +66,7 @@ impl ItemUpload {
         Ok(())
     }
 
-    /// Writes the directory. Returns the item, unless it has no rows, and the number of bytes that were new to the
+    /// Writes the directory. Returns the item (`None` if it has no rows) and the number of bytes that were new to the
     /// store.
     pub async fn finish(mut self) -> Result<(Option<ItemRef>, u64), StoreError> {
         self.await_uploads(0).await?;
@@ -79,8 +79,8 @@ impl ItemUpload {
             .clone()
             .write_checked(self.group, rows_of(&self.directory))
             .await?;
-        // This tests that the store serves ranges. Queries read by ranges, so a server or a proxy that ignores them
-        // must not hold the only copy of any data.
+        // Test that the store supports range requests. Queries depend on them, so a server or a proxy that ignores
+        // ranges must not hold the only copy of any data.
         self.store
             .backend
             .get_range(&directory.object.path(), 1..2)
