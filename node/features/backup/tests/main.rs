@@ -1,4 +1,4 @@
-//! The integration tests of backups. They show that a new signal, which no crate knows about, works just like spans.
+//! The integration tests of backups. They show that a new signal, which only these tests define, works just like spans.
 
 #![allow(clippy::unwrap_used)]
 

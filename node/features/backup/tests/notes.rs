@@ -34,7 +34,7 @@ static NOTES: Signal = Signal {
     items: &Words,
 };
 
-/// A real signal would declare limits of its own.
+/// Notes reuse the limits of spans. A real signal would declare its own.
 pub(crate) static NOTE_GROUPS: SignalSpec = SignalSpec {
     signal: &NOTES,
     record: "note",

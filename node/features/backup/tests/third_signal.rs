@@ -254,7 +254,7 @@ async fn backed_up(url: &str) -> Vec<Note> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
-    /// More entries than a flush leaves in the log, so that a move needs a snapshot.
+    /// This many entries are more than a flush leaves in the log, so that a move needs a snapshot.
     const CHECKPOINTS: usize = 600;
     let testbed = Testbed::start(|db| NOTE_GROUPS.group_kind(db.path(), Arc::new(NoArchive))).await;
     let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
@@ -276,7 +276,7 @@ async fn it_is_written_scanned_moved_scrubbed_backed_up_and_restored() {
 
     let all = Vec::from_iter(0..200);
     let sent = Vec::from_iter((0..200).rev().map(note));
-    // Each group lacks a replica on one node. The same request is sent to every node, but is stored only once.
+    // Send the same request to every node, including the one that has no replica of a group. It is stored only once.
     for node in &nodes {
         node.notes.store(&caller(), &sent, 0, 0).await.unwrap();
         assert_eq!(scanned(node, None).await, all);

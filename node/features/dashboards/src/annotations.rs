@@ -15,7 +15,7 @@ use crate::rows::{self, ANNOTATION_IDS, Rows};
 
 const MAX_TEXT_BYTES: usize = 64 << 10;
 const MAX_TAGS: usize = 20;
-/// The most bytes of a tag, and of the uid of a dashboard.
+/// The maximum size of a tag, and of the uid of a dashboard.
 const MAX_NAME_BYTES: usize = 512;
 /// The latest time that is accepted, which is the end of the year 9999.
 const MAX_TIME_MS: i64 = 253_402_300_799_999;
@@ -42,7 +42,7 @@ pub(crate) fn find(
 }
 
 /// Returns the id of the annotation, and the rows to commit. The change is idempotent: a retry has the same
-/// `request_id`, and changes nothing more.
+/// `request_id`, and doesn't add the annotation again.
 pub(crate) fn change(
     (tenant, request_id): (&str, u64),
     change: &AnnotationChange,
@@ -150,8 +150,8 @@ fn put(tenant: &str, value: Value, stored: &Rows, limits: Limits, now_ms: i64) -
     let value = rows::encode(&(added_by, annotation));
     let others = rows::below(stored, &rows::tenant_annotations(tenant));
     let held_bytes: usize = others.iter().map(|(key, value)| row_bytes(key, value)).sum();
-    // Annotations may use only half of the available memory. They are added automatically, and must not crowd out the
-    // tenant's dashboards.
+    // Annotations may grow to only half of the memory that is available to them. They are added automatically, and must
+    // not crowd out the tenant's dashboards.
     let max_memory_bytes = held_bytes.max(limits.room_bytes.saturating_add(held_bytes) / 2);
     let mut memory_bytes = row_bytes(&key, &value);
     let mut count = 1;

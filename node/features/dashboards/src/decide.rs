@@ -127,8 +127,8 @@ fn save(
     let key = rows::key(tenant, &draft.summary.uid);
     match find(stored, &key).map(Stored::decode).transpose()? {
         Some(old) if old.save_id == draft.id => return Ok(Response::Saved(old.summary).into()),
-        // The same text is accepted whatever the revision. A client whose response was lost sends the text again, with
-        // a revision that is outdated by now.
+        // Saving the text that is already stored succeeds, whatever the expected revision. A client whose response was
+        // lost sends the text again, with a revision that is outdated by now.
         Some(old) if old.packed == draft.packed => return Ok(Response::Unchanged(old.summary).into()),
         old => check_revision(
             &draft.summary.uid,

@@ -10,14 +10,14 @@ pub(crate) const MIN_BYTES: usize = 4 << 10;
 /// The limits on what a tenant may store. Sizes refer to the stored rows, so they are measured after compression.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// The most dashboards of a tenant.
+    /// The maximum number of dashboards of a tenant.
     pub tenant_dashboards: usize,
-    /// The maximum size of a tenant's dashboards. The same limit applies separately to their earlier versions, and to
-    /// the tenant's annotations.
+    /// The maximum total size of a tenant's dashboards. The same limit applies separately to their earlier versions,
+    /// and to the tenant's annotations.
     pub tenant_bytes: usize,
-    /// The most earlier versions of a dashboard.
+    /// The maximum number of earlier versions of a dashboard.
     pub versions: usize,
-    /// The most annotations of a tenant.
+    /// The maximum number of annotations of a tenant.
     pub annotations: usize,
     /// The maximum number of tenants with dashboards, and separately of tenants with annotations. Every replica of the
     /// rules group holds all their rows in memory.
@@ -28,7 +28,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The limits of every cluster.
+    /// The limits that every cluster uses.
     pub const STANDARD: Limits = Limits {
         tenant_dashboards: 1_000,
         tenant_bytes: 8 << 20,

@@ -1,4 +1,5 @@
-//! Requests about dashboards to the rules group. They are serialised by position, so variants are only appended.
+//! The requests about dashboards that are sent to the rules group. They are serialised by position, so new variants
+//! must be appended.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -9,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::rows::{self, ANNOTATION_IDS, PREFIX, Packed};
 
-/// The prefix of a request between nodes. Its last byte is the format version. The ruler's own requests begin with a
-/// small number.
+/// The prefix of a request between nodes. Its last byte is the format version. The prefix distinguishes these requests
+/// from the ruler's own, which begin with a small number.
 const TAG: &[u8] = b"QDSH\x01";
 
 /// The group that holds the rows.
@@ -32,12 +33,12 @@ pub enum Request {
     Commit(String, Change),
     /// Lists the versions of the dashboard with a uid. Any replica may respond.
     Versions(String, String),
-    /// Reads the version with a revision. Any replica may respond.
+    /// Reads the version of a dashboard that has the given uid and revision. Any replica may respond.
     Version(String, String, u64),
     /// Lists annotations. Any replica may respond.
     Annotations(String, AnnotationFilter),
-    /// Changes an annotation on the leader. The request may be retried, because a retry is recognised by its random
-    /// number.
+    /// Changes an annotation on the leader. The `u64` is a random request id, by which a retry is recognised, so the
+    /// request may be retried.
     Annotate(String, u64, AnnotationChange),
 }
 
@@ -80,7 +81,7 @@ pub enum Response {
     Deleted,
     /// Annotations, newest first.
     Annotations(Vec<Annotation>),
-    /// The annotation with this id is changed.
+    /// The annotation with this id was added, updated or deleted.
     Annotated(u64),
 }
 

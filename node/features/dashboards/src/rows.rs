@@ -9,15 +9,15 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The key prefix of all dashboards. The prefix by itself is the key of the row with the last assigned revision. The
-/// prefix can't collide with the other keys of the rules group: they begin with a tenant's name, which can't contain a
-/// slash.
+/// prefix can't collide with the keys of other rows of the rules group: those begin with a tenant's name, which can't
+/// contain a slash.
 pub const PREFIX: &[u8] = b"\x0b/dashboards";
 /// The prefix of the keys of earlier versions.
 const VERSIONS: &[u8] = b"\x09/versions";
 /// The prefix of the keys of annotations.
 const ANNOTATIONS: &[u8] = b"\x0c/annotations";
-/// The key of the last assigned annotation id. This key followed by a tenant's name marks that the tenant has
-/// annotations.
+/// The key of the last assigned annotation id. This key followed by a tenant's name is the key of a *marker* row, which
+/// shows that the tenant has annotations.
 pub(crate) const ANNOTATION_IDS: &[u8] = b"\x0c/annotations\0";
 /// The format version, which is the first byte of every value.
 const VERSION: u8 = 1;
@@ -110,7 +110,7 @@ pub(crate) fn annotation_key(tenant: &str, id: u64) -> Vec<u8> {
     [&tenant_annotations(tenant)[..], &id.to_be_bytes()].concat()
 }
 
-/// Rows as pairs of a key and a value. The rows of each prefix are sorted by key.
+/// Rows as pairs of a key and a value. Rows that were selected by the same prefix are sorted by key.
 pub(crate) type Rows = [(Bytes, Bytes)];
 
 pub(crate) fn find<'a>(stored: &'a Rows, key: &[u8]) -> Option<&'a Bytes> {
@@ -144,7 +144,8 @@ pub fn read_row(value: &Bytes) -> Result<(Summary, Packed), ApiError> {
     Stored::decode(value).map(|stored| (stored.summary, stored.packed))
 }
 
-/// The row with the last revision that any dashboard got. It outlasts deletions, so that no revision is used twice.
+/// Returns the row that stores the last revision assigned to any dashboard. The row is never deleted, so no revision is
+/// used twice.
 pub(crate) fn revision_row(revision: u64) -> Row {
     Row::new(PREFIX, Some(encode(&revision).into()))
 }

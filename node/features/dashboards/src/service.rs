@@ -33,7 +33,7 @@ const CHANGES: QueueOptions = QueueOptions {
     ..TEXTS
 };
 /// The queue for searches of annotations. A search reads all annotations of its tenant, and each refresh of a dashboard
-/// can send twenty.
+/// can send twenty searches.
 const SEARCHES: QueueOptions = QueueOptions {
     max_running: Bound::NONE,
     max_running_per_tenant: Bound::fixed(2),
@@ -105,7 +105,8 @@ impl Dashboards {
         Ok((summary, text))
     }
 
-    /// Fails if the disk has no room. The rules group may use the disk's reserve, but that is meant for alerts.
+    /// Fails if the disk's free space is below its reserve. The rules group could still write to the reserve, but that
+    /// space is meant for alerts.
     fn check_disk(&self) -> Result<(), ApiError> {
         if self.gate.room().disk().is_below_reserve() {
             let what = "the disk of this node is down to its reserve; free some space";

@@ -89,11 +89,12 @@ impl StoreLocation {
             .map_err(|_| hangs)??
     }
 
-    /// The store, or `None` if there is no header.
+    /// Opens the store. Returns `None` if neither header exists.
     pub(crate) async fn open(&self) -> Result<Option<BackupStore>, StoreError> {
         let (states, found) = self.read_headers().await?;
         let clearest = found.into_iter().min_by_key(|opened| match opened {
-            // A header with a former key is preferred, because some nodes may lack the key in the first line.
+            // A header that a former key opens is preferred, because some nodes may still lack the new key, which is
+            // the first in the key file.
             Ok((_, 1.., _)) => 0,
             Ok(_) => 1,
             Err(HeaderError::Damaged) => 3,
@@ -138,7 +139,7 @@ impl StoreLocation {
         }
     }
 
-    /// Whether these keys open one of the store's backups.
+    /// Whether these keys open one of the store's `MANIFESTS_TRIED` newest backups.
     async fn is_opened_by(&self, keys: &Keys) -> Result<bool, StoreError> {
         let store = self.store_with(keys.clone(), Bytes::new(), [HeaderState::Broken; 2]);
         for backup in store.backups().await?.iter().rev().take(MANIFESTS_TRIED) {
@@ -163,8 +164,8 @@ impl StoreLocation {
         }
     }
 
-    /// Opens the store. If it has no header and `new_keys` are given, creates a store with these keys. If they are the
-    /// keys of the backups that are already there, this restores the lost headers.
+    /// Opens the store. If it has no header and `new_keys` are given, creates a store with these keys. If the location
+    /// already has backups, `new_keys` must be their keys, and the lost headers are written again.
     pub(crate) async fn open_or_create(&self, new_keys: Option<&Keys>) -> Result<BackupStore, StoreError> {
         if let Some(store) = self.open().await? {
             return Ok(store);
@@ -216,7 +217,7 @@ pub(crate) fn damaged_header(backend: &Backend, path: &str) -> StoreError {
     }
 }
 
-/// An object that holds one value.
+/// Encodes one value as the rows of an object.
 pub(crate) fn rows_of(value: &impl Serialize) -> Rows {
     let mut rows = Rows::default();
     // Encoding can't fail, because the value has only numbers, strings and lists.
@@ -230,7 +231,7 @@ impl BackupStore {
         BackupStore::open_with(config, url, Retries::Many).await
     }
 
-    /// Like `open`, but for requests that a query waits for.
+    /// Like `open`, but with fewer retries, because a query waits for the requests.
     pub(crate) async fn open_for_queries(
         config: &StoreConfig,
         url: &StoreUrl,
@@ -254,7 +255,8 @@ impl BackupStore {
         }
     }
 
-    /// Opens a store. An empty location becomes a new store if `may_create`, and nothing is written otherwise.
+    /// Opens a store. If the location is empty, a new store is created if `may_create` is set. Otherwise the call fails
+    /// without writing anything.
     pub async fn open_or_create(
         config: &StoreConfig,
         url: &StoreUrl,
@@ -266,7 +268,8 @@ impl BackupStore {
     }
 
     /// Opens the store at `url` with a copy of its [header](Self::header), whatever has happened to its own headers.
-    /// Returns `None` if the copy opens none of its backups. Nothing is written.
+    /// Returns `None` if the key file doesn't open `header`, or if the key in `header` opens none of the newest
+    /// backups. Nothing is written.
     pub async fn open_by_header(
         config: &StoreConfig,
         url: &StoreUrl,
@@ -303,7 +306,8 @@ impl BackupStore {
         u128::from_be_bytes(self.keys.name(STORE_ID))
     }
 
-    /// Writes a small object among those of a group, to find out whether the store takes uploads. The collector deletes it.
+    /// Writes a small object to a group's folder, to find out whether the store accepts uploads. The collector deletes
+    /// the object later.
     pub async fn probe(&self, group: u32) -> Result<(), StoreError> {
         let path = path_of(group, rand::random());
         let sealed = self.seal(&path, &rows_of(&()))?;
@@ -354,7 +358,7 @@ impl BackupStore {
         self.read_value(&object.path()).await
     }
 
-    /// Returns the index of a group in the last backup, or an empty index if that index is damaged.
+    /// Returns the index of a group in the last backup, or an empty index if there is none or it is damaged.
     pub(crate) async fn previous_index(&self, previous: Option<ObjectRef>) -> Result<GroupIndex, StoreError> {
         let Some(previous) = previous else {
             return Ok(GroupIndex::default());
@@ -383,7 +387,7 @@ impl BackupStore {
         self.decode(path, self.backend.get(path).await?).await
     }
 
-    /// Reads an object, and says whether it is neither missing nor damaged.
+    /// Reads an object, and returns whether it exists and is undamaged.
     pub(crate) async fn is_intact(&self, path: &str) -> Result<bool, StoreError> {
         match self.read(path).await {
             Err(error) if error.is_damage() => Ok(false),

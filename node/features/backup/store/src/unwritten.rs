@@ -25,7 +25,8 @@ struct RefusedVersion {
 }
 
 impl Unwritten {
-    /// Returns the error with which the store has refused the newest version of a value, if it has refused it.
+    /// Returns the error with which the store refused the newest version of the value in `folder`, or `None` if no
+    /// refused version is kept.
     pub(crate) fn refusal(&self, folder: &str) -> Option<StoreError> {
         Some(self.0.lock().get(folder)?.refusal.clone())
     }
@@ -41,7 +42,7 @@ impl Unwritten {
         self.0.lock().insert(folder.to_owned(), version);
     }
 
-    /// Returns the refused value that follows the version `stored`, if there is one. A refused value that follows a
+    /// Returns the refused value that follows version number `stored`, if there is one. A refused value that follows a
     /// different version is discarded.
     pub(crate) fn after<T: DeserializeOwned>(&self, folder: &str, stored: u64) -> Option<T> {
         let mut versions = self.0.lock();

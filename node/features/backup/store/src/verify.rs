@@ -47,7 +47,8 @@ impl Inventory {
         }
     }
 
-    /// Returns the value that was read, or records the problem and returns `None`.
+    /// Returns the value that was read. If it is missing, damaged or unreadable, records a problem and returns `None`.
+    /// Any other error is returned.
     fn sound<T>(
         &mut self,
         read: Result<T, StoreError>,
@@ -68,7 +69,7 @@ impl Inventory {
 }
 
 impl BackupStore {
-    /// Reads the manifests and indexes of `backups`, and checks that their objects exist and have their size.
+    /// Reads the manifests and indexes of `backups`, and checks that their objects exist and have the recorded sizes.
     pub async fn inventory(&self, backups: &[BackupId]) -> Result<Inventory, StoreError> {
         let mut inventory = Inventory::default();
         let mut indexes: BTreeMap<ObjectRef, BTreeSet<BackupId>> = BTreeMap::new();
@@ -123,8 +124,8 @@ impl BackupStore {
         self.read(&object.path()).await.map(drop)
     }
 
-    /// Checks the store's own records: its headers, owner, catalog and list of unused objects. The cluster rewrites the
-    /// records that are damaged.
+    /// Checks the store's own records: its headers, owner, catalog and list of unused objects. This only reports
+    /// damage. The cluster rewrites damaged records itself.
     pub async fn check_bookkeeping(&self) -> Result<Vec<Problem>, StoreError> {
         let mut inventory = Inventory::default();
         for path in HEADERS {

@@ -20,7 +20,7 @@ pub(crate) const MAX_ATTEMPTS: usize = 20;
 
 /// The newest version of a value.
 pub(crate) struct Version<T> {
-    /// The number of the newest version in the store, or 0 if there is none.
+    /// The highest version number in the store, or 0 if there is no version.
     pub(crate) number: u64,
     /// The value, or the default if it was never written. It is an error only if it is damaged.
     pub(crate) value: Result<T, StoreError>,
@@ -99,7 +99,7 @@ impl BackupStore {
         let mut older = self.versions(folder).await?;
         older.pop();
         for number in older {
-            // The remaining versions are younger, so they are immutable too.
+            // Stop at the first immutable version. The remaining versions are younger, so they are immutable too.
             if !self.backend.delete_if_mutable(&path_of(folder, number)).await? {
                 break;
             }

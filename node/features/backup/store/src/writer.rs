@@ -15,7 +15,7 @@ use crate::object::Rows;
 use crate::recheck::Recheck;
 use crate::store::{BackupStore, rows_of};
 
-/// How many objects are sealed and sent at a time. This bounds the writer's memory.
+/// The maximum number of objects that are sealed and sent at a time. This bounds the writer's memory.
 pub(crate) const IN_FLIGHT: usize = 3;
 
 /// What a [`GroupWriter`] has done.
@@ -37,7 +37,7 @@ struct Target {
     group: u32,
     /// The sizes of the group's objects in the store, by path.
     listed: BTreeMap<String, u64>,
-    /// The sizes that the previous backup has recorded.
+    /// The sizes of objects as the previous backup has recorded them, by name.
     recorded: HashMap<Name, u64>,
     recheck: Recheck,
 }
@@ -120,7 +120,8 @@ impl GroupWriter {
         Ok(needs_rows)
     }
 
-    /// Notes the archived items of the state, after its last section. [`BackupStore::name_items`] adds their objects.
+    /// Adds a section for each of the group's archived items. Call it after the last ordinary section.
+    /// [`BackupStore::name_items`] later adds the items' objects.
     pub fn note_items(&mut self, items: &[ItemRef]) {
         self.sections.extend(items.iter().map(SectionEntry::of_item));
     }
@@ -177,7 +178,8 @@ impl GroupWriter {
 }
 
 impl Target {
-    /// The size of an object, unless it is missing or is found damaged.
+    /// Returns the size of an object, or `None` if it is missing or damaged. The object is read only if it is due for a
+    /// recheck, or if its size differs from the recorded one.
     async fn intact_bytes(&self, name: Name) -> Result<Option<u64>, StoreError> {
         let path = path_of(self.group, name);
         let Some(&bytes) = self.listed.get(&path) else {

@@ -13,7 +13,7 @@ pub struct Annotation {
     /// The uid of the dashboard that the annotation belongs to. It is empty if the annotation belongs to no dashboard,
     /// in which case dashboards find it by its tags.
     pub dashboard: String,
-    /// The id of the only panel that shows the annotation, or 0.
+    /// The id of the only panel that shows the annotation, or 0 if it isn't limited to one panel.
     pub panel: u64,
     /// When the event began. If this is 0, the leader sets its own time.
     pub time_ms: i64,
@@ -82,7 +82,7 @@ pub struct AnnotationFilter {
     pub tags: Vec<String>,
     /// Whether one of the tags is enough.
     pub matches_any: bool,
-    /// The most annotations to return.
+    /// The maximum number of annotations to return.
     pub limit: usize,
 }
 

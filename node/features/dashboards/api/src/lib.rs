@@ -20,15 +20,17 @@ pub trait DashboardApi: Send + Sync {
     /// Returns the dashboards of a tenant, sorted by title.
     fn list<'a>(&'a self, tenant: &'a str) -> BoxFuture<'a, Result<Vec<Summary>, ApiError>>;
 
-    /// A dashboard with its text. Fails with [`ErrorCode::NotFound`].
+    /// Returns a dashboard with its text. Fails with [`ErrorCode::NotFound`] if it doesn't exist.
     fn get<'a>(&'a self, tenant: &'a str, uid: &'a str)
     -> BoxFuture<'a, Result<(Summary, String), ApiError>>;
 
-    /// The stored version of a dashboard and the earlier ones that are kept, newest first. Fails with [`ErrorCode::NotFound`].
+    /// Returns the current version of a dashboard and the earlier ones that are kept, newest first. Fails with
+    /// [`ErrorCode::NotFound`] if the dashboard doesn't exist.
     fn versions<'a>(&'a self, tenant: &'a str, uid: &'a str)
     -> BoxFuture<'a, Result<Vec<Summary>, ApiError>>;
 
-    /// Returns one version of a dashboard with its text. Fails with [`ErrorCode::NotFound`].
+    /// Returns one version of a dashboard with its text. Fails with [`ErrorCode::NotFound`] if that version doesn't
+    /// exist.
     fn version<'a>(
         &'a self,
         tenant: &'a str,
@@ -63,8 +65,8 @@ pub trait DashboardApi: Send + Sync {
         revision: Option<u64>,
     ) -> BoxFuture<'a, Result<Saved, ApiError>>;
 
-    /// Deletes a dashboard and its versions, with a record in the audit log. Fails with [`ErrorCode::NotFound`], or with
-    /// [`ErrorCode::Conflict`] if `revision` is given and isn't the stored one.
+    /// Deletes a dashboard and its versions, with a record in the audit log. Fails with [`ErrorCode::NotFound`] if the
+    /// dashboard doesn't exist, or with [`ErrorCode::Conflict`] if `revision` is given and isn't the stored one.
     fn delete<'a>(
         &'a self,
         by: &'a Grant,

@@ -11,7 +11,7 @@ use crate::{v2, warnings};
 
 /// The size limit of a file. The Node Exporter Full dashboard is about a quarter of this size.
 pub const MAX_BYTES: usize = 2 << 20;
-/// The longest uid. Grafana allows at most 40 characters, but published files have longer ones.
+/// The maximum length of a uid. Grafana allows at most 40 characters, but published files have longer uids.
 const MAX_UID_CHARS: usize = 128;
 const MAX_TITLE_CHARS: usize = 255;
 const MAX_TAGS: usize = 50;
@@ -53,7 +53,7 @@ pub enum Error {
 /// A parsed dashboard file.
 #[derive(Debug)]
 pub struct Dashboard {
-    /// The dashboard in the Classic schema.
+    /// The dashboard in Grafana's Classic schema. A file in the V2 schema is converted to it.
     json: Value,
     is_converted: bool,
     /// The warnings that can't be derived from the Classic form.

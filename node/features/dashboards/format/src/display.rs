@@ -23,8 +23,8 @@ pub(crate) fn check_reducers(ids: &Value, missing: &mut Missing) {
     list(ids).iter().for_each(|id| check_reducer(id, missing));
 }
 
-/// Returns the type that a panel's settings are written for. Grafana gives an old panel its new type at once, but
-/// converts its settings only when it is first shown.
+/// Returns the type that a panel's settings are written for. When Grafana migrates an old panel, it changes the type at
+/// once, but converts the settings only when the panel is first shown.
 fn type_of(panel: &Value) -> &str {
     let old = text(&panel["autoMigrateFrom"]);
     if SUPPORTED.old_panels.contains(&old) {
@@ -118,8 +118,8 @@ fn check_field_config(kind: &str, config: &Value, missing: &mut Missing) {
     }
 }
 
-/// Checks one property of a panel's fields. Any property that isn't checked here is either used, or changes only how
-/// the panel looks.
+/// Checks one property of a panel's fields. Any property that isn't checked here is either supported by the web UI, or
+/// changes only how the panel looks.
 fn check_property(kind: &str, id: &str, value: &Value, missing: &mut Missing) {
     match (kind, id) {
         (_, "thresholds") => check_count(&value["steps"], "thresholds", missing),

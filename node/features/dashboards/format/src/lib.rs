@@ -1,8 +1,8 @@
 //! Grafana's dashboard files.
 //!
-//! Quorate stores a file as it is and interprets it in the web UI, so a later version can show more of the same file. This
-//! crate reads only what identifies a dashboard and the texts of its queries, and decides which of its panels the web UI
-//! shows.
+//! Quorate stores a file unchanged and interprets it in the web UI, so a later version of Quorate can show more of the
+//! same file. This crate reads only a dashboard's uid, title and tags and the texts of its queries, and decides which
+//! of its panels the web UI shows.
 
 mod dashboard;
 mod display;

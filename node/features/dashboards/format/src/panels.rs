@@ -58,8 +58,8 @@ impl<'a> Library<'a> {
     }
 }
 
-/// Returns all panels and rows, including nested panels. A collapsed row contains its panels, and before schema version
-/// 16 every row contained them.
+/// Returns all panels and rows, including nested panels. A collapsed row contains its panels. Before schema version 16,
+/// every row did.
 pub(crate) fn panels_of(dashboard: &Value) -> Vec<Panel<'_>> {
     let mut found = Vec::new();
     for panel in children(dashboard, "") {

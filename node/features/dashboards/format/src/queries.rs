@@ -10,7 +10,7 @@ use crate::sources::{MIXED, Sources, TEMPO, name_of};
 const QUERY_KEYS: [&str; 4] = ["expr", "expression", "query", "definition"];
 /// The types of variables whose `query` field holds a list of values instead of a query.
 const LISTING_TYPES: [&str; 5] = ["custom", "interval", "constant", "textbox", "datasource"];
-/// What `current` holds if all values are selected.
+/// The value of a variable's `current` field if all of its values are selected.
 const ALL: &str = "$__all";
 
 /// The queries of a dashboard, and the variables and labels that are inserted into them.
@@ -26,7 +26,7 @@ pub struct Queries<'a> {
     pub lacks_library_panel: bool,
 }
 
-/// One query, with its variables.
+/// One query. Its references to variables aren't expanded.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Query<'a> {
     /// The text of the query as it is written. It need not be valid.
@@ -74,8 +74,8 @@ impl<'a> Queries<'a> {
         queries
     }
 
-    /// Searches every level of the file, so that a query is found in any layout and any plugin. The JSON parser bounds
-    /// the depth of the recursion.
+    /// Collects the queries from every nesting level of `json`, so that a query is found in any layout and any plugin.
+    /// The JSON parser bounds the depth of the recursion.
     fn collect(&mut self, json: &'a Value, sources: &Sources<'a>, outer: Source<'a>) {
         for item in list(json) {
             self.collect(item, sources, outer);
@@ -119,7 +119,8 @@ enum Source<'a> {
 
 impl<'a> Source<'a> {
     /// Combines this source with the data source `reference` of a deeper level. The result is Prometheus if either is
-    /// Prometheus, because Grafana's versions differ in whether a panel or its target takes precedence.
+    /// Prometheus, because Grafana's versions differ in whether the data source of a panel or that of its target (its
+    /// query) takes precedence.
     fn with(self, reference: &'a Value, sources: &Sources<'a>) -> Source<'a> {
         let name = name_of(reference);
         if name == MIXED || (name.is_empty() && text(&reference["type"]).is_empty()) {
@@ -167,7 +168,7 @@ fn listed(query: &str) -> Vec<String> {
     values.filter(|value| !value.is_empty()).collect()
 }
 
-/// Adds a value, the `value` of an option, or a list of these.
+/// Adds the values in `json`, which may be a plain value, an option with a `value` field, or a list of these.
 fn add_values(json: &Value, values: &mut Vec<String>) {
     match json {
         Value::String(value) => values.push(value.clone()),

@@ -1,6 +1,8 @@
-//! Determines the data sources of a dashboard's queries, and which variables the queries need. Quorate stands in for
-//! every Prometheus and every Loki, and for the metrics queries of every Tempo. `ui/src/dashboard/sources.ts`
-//! distinguishes Prometheus from Loki.
+//! Determines the data sources of a dashboard's queries, and which variables the queries need. Quorate answers the
+//! queries for any Prometheus or Loki data source, and the metrics queries for any Tempo data source.
+//! `ui/src/dashboard/sources.ts` distinguishes Prometheus from Loki.
+//!
+//! In this file, a *target* is Grafana's term for one query of a panel.
 
 use std::collections::HashMap;
 
@@ -105,8 +107,8 @@ impl<'a> Sources<'a> {
             .iter()
             .filter(|target| target["hide"] != true)
         {
-            // A target's own data source counts only if the panel's data source is unset or mixed. An expression always
-            // uses its own data source.
+            // A target's own data source counts only if the panel's data source is unset or mixed. The exception is a
+            // Grafana expression (`__expr__`), which always uses its own.
             let own = &target["datasource"];
             let uses_own = matches!(name_of(of_panel), "" | MIXED) || name_of(own) == "__expr__";
             let foreign = self.foreign(if uses_own && !own.is_null() { own } else { of_panel });
@@ -149,7 +151,8 @@ fn is_for_labels(query: &Value) -> bool {
     written.is_empty() || matches!(function, "label_names" | "label_values")
 }
 
-/// Whether a metrics function of TraceQL follows a pipe. The web UI applies the same rule.
+/// Whether `query` is a TraceQL metrics query, that is, whether a metrics function follows a pipe. The web UI applies
+/// the same rule.
 fn is_trace_metrics(query: &str) -> bool {
     let code = without_strings_and_comments(query);
     code.split('|').skip(1).any(|stage| {

@@ -33,7 +33,8 @@ pub(crate) struct Supported {
     /// The ways in which a logs panel finds repeated lines.
     pub(crate) deduplications: Names,
     pub(crate) conditions: Names,
-    /// The limit on overrides, mappings and thresholds, because the web UI applies each of them to each field.
+    /// The maximum number of overrides, of mappings and of thresholds. They are limited because the web UI applies each
+    /// of them to each field.
     pub(crate) max_rules: usize,
     pub(crate) max_transformations: usize,
 }

@@ -15,7 +15,7 @@ use crate::sources::Sources;
 
 /// A report has at most this many warnings about annotations.
 const MAX_ANNOTATIONS: usize = 8;
-/// Grafana's built-in variables that have no value here.
+/// Grafana's built-in variables that have no value in Quorate.
 const UNKNOWN_VARIABLES: [&str; 5] = ["__namespace", "__org.id", "__theme", "__user.email", "__user.id"];
 
 #[derive(Deserialize)]
@@ -25,7 +25,8 @@ struct Settings {
     warned: BTreeMap<String, Vec<Value>>,
 }
 
-/// The settings for each part of a file, and for each type of panel.
+/// The contents of `settings.json`, keyed by the part of a file (such as `panel` or `variable`) or by the type of a
+/// panel.
 static SETTINGS: LazyLock<BTreeMap<String, Settings>> = LazyLock::new(|| {
     serde_json::from_str(include_str!("../settings.json")).expect("the tests read the table")
 });
@@ -44,13 +45,13 @@ fn at_path<'a>(json: &'a Value, path: &str) -> &'a Value {
     path.split('.').fold(json, |json, key| &json[key])
 }
 
-/// The ignored settings, by part and path. Each has the name of the first element that uses it, and the number of such
-/// elements.
+/// The ignored settings, keyed by part and path. Each value is the name of the first element that uses the setting, and
+/// the number of elements that use it.
 #[derive(Default)]
 struct Ignored(BTreeMap<(&'static str, &'static str), (String, usize)>);
 
 impl Ignored {
-    /// Records the ignored settings of `part` that `owner` has. `value_of` finds a setting by its path.
+    /// Records which ignored settings of `part` the element named `owner` uses. `value_of` finds a setting by its path.
     fn check<'a>(&mut self, part: &str, owner: &str, value_of: impl Fn(&str) -> &'a Value) {
         let Some((part, settings)) = SETTINGS.get_key_value(part) else {
             return;

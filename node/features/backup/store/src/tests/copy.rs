@@ -133,7 +133,7 @@ async fn a_copy_follows_deletions_except_of_what_is_held_there() {
     for _ in 0..2 {
         maintain(&store, backups[2].0, DAY).await;
     }
-    // These are the first backup's index and its section 1.
+    // The two deleted objects are the first backup's index and its section 1.
     assert_eq!(
         store
             .pass_deletions_on(&follower)

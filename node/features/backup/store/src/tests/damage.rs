@@ -85,7 +85,7 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
     }
     let mut was_change = false;
     for (failing, arrives) in (1..).flat_map(|failing| [(failing, false), (failing, true)]) {
-        // For a read, it makes no difference whether the failing request takes effect.
+        // Skip the second variant for a read, because it makes no difference whether a failing read takes effect.
         if arrives && !was_change {
             continue;
         }

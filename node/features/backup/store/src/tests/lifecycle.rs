@@ -85,7 +85,7 @@ async fn a_thinned_backup_can_be_read_and_brought_back_for_a_day() {
         restored(&store, Choice::Before(first.0 + 100)).await,
         [1, 2].map(rows)
     );
-    // After its release, the backup gets a whole day of grace again.
+    // After its release, the backup gets a full grace period of one day again.
     assert_eq!(
         store.set_hold(&[first], Hold::Released).await,
         Ok(vec![State::Held])

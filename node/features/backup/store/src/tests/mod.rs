@@ -29,13 +29,13 @@ const DAY_MS: i64 = 86_400_000;
 const DAY: Duration = Duration::from_millis(GRACE_MS);
 const START_MS: i64 = 1_800_000_000_000;
 
-/// Makes one request fail, or all requests that change an object.
+/// Injects faults: makes one request fail, or all requests that change an object.
 #[derive(Default)]
 pub(crate) struct Faults {
     requests: AtomicU64,
     /// The number of the request that fails, starting at 1.
     failing: AtomicU64,
-    /// Whether the failing request takes effect all the same.
+    /// Whether the failing request still takes effect.
     arrives: AtomicBool,
     is_immutable: AtomicBool,
     /// Whether there is no space for a new object.
@@ -47,7 +47,7 @@ impl Faults {
         if !self.is_immutable.load(SeqCst) {
             return Ok(());
         }
-        // This is the wording of Azure. The mock bucket in the node's tests covers that of GCS.
+        // This is Azure's wording. GCS's wording is covered by the mock bucket in the node's tests.
         Err(object_store::Error::Generic {
             store: "test",
             source: "Bulk delete request failed for key a: This operation is not permitted as the blob is immutable due to a policy. (code: 409)".into(),

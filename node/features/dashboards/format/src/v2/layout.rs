@@ -11,10 +11,10 @@ use crate::panels::MAX_PANELS;
 const COLUMNS: u64 = 24;
 /// The height of a row of the grid with its gap, in pixels.
 const ROW_PX: u64 = 38;
-/// The largest position or height, so that their sums can't overflow.
+/// Positions and heights are capped at this value, so that their sums can't overflow.
 const MAX_NUMBER: u64 = 100_000;
-/// A row's title includes the titles of the enclosing rows and tabs. This is the maximum number of characters that it
-/// takes from them.
+/// A row's title includes the titles of the enclosing rows and tabs. This is the maximum total number of characters of
+/// those enclosing titles.
 const MAX_OUTER_CHARS: usize = 200;
 
 const CONDITIONS: &str =
@@ -106,7 +106,7 @@ impl<'a> Flat<'a> {
     }
 
     fn add_section(&mut self, spec: &'a Value, is_collapsed: bool, outer: &Around<'a>) {
-        // A dashboard with this many panels is refused anyway.
+        // Stop adding panels, because a dashboard with this many is refused anyway.
         if self.panels.len() > MAX_PANELS {
             return;
         }
@@ -183,8 +183,8 @@ impl<'a> Flat<'a> {
     }
 }
 
-/// Returns the `x`, `y`, width and height of the item at index `at` in an automatic grid, and the number of items per
-/// line.
+/// Returns the `x`, `y`, width and height of the item at index `at` in an automatic grid, and the maximum number of
+/// items per line.
 fn automatic_position(grid: &Value, at: u64) -> ([u64; 4], Option<u64>) {
     let items = list(&grid["items"]).len() as u64;
     let most = number(&grid["maxColumnCount"]).unwrap_or(3).clamp(1, COLUMNS);

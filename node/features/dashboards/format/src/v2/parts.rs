@@ -81,7 +81,8 @@ pub(super) fn panel(element: &Value) -> Value {
     panel["type"] = type_of(visualisation).clone();
     panel["options"] = visualisation["spec"]["options"].clone();
     panel["fieldConfig"] = visualisation["spec"]["fieldConfig"].clone();
-    // Grafana keeps the keys of an old panel here until its plugin has converted them.
+    // Grafana keeps the settings of an old panel here until the panel's plugin has converted them. If they are present,
+    // use them and the old type.
     let old = &visualisation["spec"]["options"]["__angularMigration"];
     if let Some(keys) = old["originalOptions"].as_object() {
         for (key, value) in keys {
