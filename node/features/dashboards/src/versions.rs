@@ -35,8 +35,8 @@ pub(crate) fn keep(
         bytes += counted_bytes(&key, value);
         // Only the new key is counted, because the replaced dashboard's value is in memory already.
         memory_bytes += key.len();
-        // Without room, the version is dropped instead of refusing the save, so that a tenant at its limit can still
-        // change and shrink its dashboards.
+        // If there is no room for the version, drop it instead of refusing the save. A tenant at its limit can then
+        // still change and shrink its dashboards.
         if memory_bytes <= max_memory_bytes {
             changed.push(Row::new(key, Some(value.clone())));
         }

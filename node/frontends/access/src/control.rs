@@ -34,7 +34,8 @@ use crate::token::{self, TokenHash};
 use crate::{Provider, Refusals, Remote, Subject, Tls, WebLogin};
 pub use presented::Presented;
 
-/// The name of a certificate that may do everything. It serves for the first login, and for regaining access.
+/// The user name in a certificate that may do everything. Such a certificate serves for the first login, and for
+/// regaining access.
 pub const ADMIN: &str = "admin";
 
 /// Authenticates and authorizes requests.
@@ -43,10 +44,10 @@ pub struct AccessControl {
     /// The cluster whose certificates are accepted.
     cluster: Option<String>,
     clock: Arc<dyn Clock>,
-    /// The cluster's tokens. Empty until this node has loaded them.
+    /// The cluster's tokens. `None` until this node has loaded them.
     tokens: ArcSwapOption<Tokens>,
-    /// The token of `quorate dev`. It is kept apart from the other tokens, so that it doesn't make an open node require
-    /// credentials.
+    /// The token of `quorate dev`. It is kept apart from the other tokens, so that its existence doesn't make a node
+    /// require credentials (see `Needed::OnceThereIsOne`).
     dev_token: Option<TokenHash>,
     users: ArcSwap<Users>,
     /// The credentials from `credentials_dir` (the *declared* credentials). They take precedence over the cluster's
@@ -249,7 +250,7 @@ impl AccessControl {
         self.provider.get()?.sign_in()
     }
 
-    /// The session whose cookie a request has.
+    /// Returns the session that the request's cookie belongs to, if there is one.
     pub fn session(&self, presented: &Presented<'_>) -> Option<Session> {
         let sign_in = self.sign_in()?;
         let cookies = presented.session_cookies(Some(sign_in));
@@ -267,7 +268,7 @@ impl AccessControl {
         self.users.store(Arc::new(users));
     }
 
-    /// Replaces the nodes that were removed from the cluster.
+    /// Replaces the set of nodes that were removed from the cluster.
     pub fn set_removed_nodes(&self, nodes: BTreeSet<u64>) {
         self.removed_nodes.store(Arc::new(nodes));
     }
@@ -284,12 +285,12 @@ impl AccessControl {
         }
     }
 
-    /// Whether every request is admitted because of `insecure`, whatever credentials exist.
+    /// Whether every request is admitted because of the setting `insecure`, whatever credentials exist.
     pub fn admits_everybody(&self) -> bool {
         self.needed == Needed::Never
     }
 
-    /// Whether every request is admitted only because the node is reachable from no other machine.
+    /// Whether every request is admitted only because no credentials exist yet and no other machine can reach the node.
     pub fn trusts_this_machine(&self) -> bool {
         self.needed == Needed::OnceThereIsOne && self.is_open()
     }
@@ -318,8 +319,8 @@ impl AccessControl {
             .inspect_err(|error| self.note_refusal(presented, &login.who, "role", &error.message))
     }
 
-    /// Refuses an admitted request if its tenant is ambiguous. This is for requests that change or delete data and need
-    /// only the role `write`.
+    /// Refuses an admitted request if its tenant is ambiguous (see `Login::check_one_tenant`). This is for requests
+    /// that change or delete data and need only the role `write`.
     pub fn check_writers_tenant(&self, presented: &Presented<'_>) -> Result<(), ApiError> {
         if presented.tenant()?.is_some() || (self.is_open() && presented.web.is_none()) {
             return Ok(());
@@ -496,8 +497,8 @@ impl AccessControl {
         ApiError::new(code, what)
     }
 
-    /// Returns who a refused request claims to be. Unknown user names are left out, because people type passwords into
-    /// that field.
+    /// Returns who the sender of a refused request claims to be. Unknown user names are left out, because people type
+    /// passwords into that field by mistake.
     fn claimed(&self, presented: &Presented<'_>) -> Sender {
         let Some(Ok(text)) = presented.token() else {
             return Sender::named("");
@@ -614,8 +615,8 @@ impl Login {
     }
 
     /// Returns the tenant for a request that names none. If the login has `role` for exactly one tenant, that tenant is
-    /// returned, and otherwise the default tenant. If the login has `role` for no tenant, its other roles decide in the
-    /// same way, and the request is then refused for that tenant.
+    /// returned, and otherwise the default tenant. If the login has `role` for no tenant, the tenant is chosen in the
+    /// same way from its other roles, so that the refusal names that tenant.
     fn only_tenant(&self, role: Role) -> &str {
         let includes = |scope: &Scope| scope.role == role || scope.role == Role::Admin;
         let lacks_role = !self.scopes.iter().any(includes);

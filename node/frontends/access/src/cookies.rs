@@ -48,10 +48,10 @@ impl Cookie {
         Cookie::new(SESSION, external_url, external_url.path())
     }
 
-    /// The value of `Set-Cookie`. With an age of 0, it removes the cookie.
+    /// Returns the value of the `Set-Cookie` header. If `max_age_s` is 0, the header removes the cookie.
     pub(crate) fn set(&self, value: &str, max_age_s: i64) -> String {
         let (Cookie { name, path, .. }, secure) = (self, if self.is_secure { "; Secure" } else { "" });
-        // With `SameSite=Strict`, the browser would withhold the cookie when somebody follows the link in a
+        // Use `SameSite=Lax`. With `Strict`, the browser would withhold the cookie when somebody follows the link in a
         // notification.
         format!("{name}={value}; Path={path}; Max-Age={max_age_s}; HttpOnly; SameSite=Lax{secure}")
     }

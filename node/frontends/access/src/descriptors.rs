@@ -14,9 +14,10 @@ const OWN: u64 = 128;
 /// The descriptors that are reserved for each peer. There is one connection for each of seven purposes in both
 /// directions, plus a few more while connections are being replaced.
 const OF_A_PEER: u64 = 20;
-/// How many tables of the database should stay open. Further tables are opened when they are read.
+/// The desired number of open table files of the database. Further tables are opened when they are read.
 const TABLES: u64 = 1_024;
-/// If there are descriptors for this many tables, which hold terabytes, the database gets no limit of open files.
+/// If there are descriptors for this many tables, which hold terabytes, the database's number of open files is left
+/// unlimited.
 const AMPLE_TABLES: u64 = 1 << 16;
 
 /// The number of additional nodes for whose connections descriptors are reserved, as far as the limit allows. The
@@ -27,18 +28,18 @@ const GROWTH: u64 = 255;
 /// the whole process.
 static MEMBERS: AtomicU64 = AtomicU64::new(0);
 
-/// The division of the limit of open files among its users.
+/// How the limit of open files is divided among the ports and the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Descriptors {
-    /// The limit.
+    /// The process's limit of open files.
     limit: u64,
     /// The limit that the configuration needs.
     needed: u64,
     /// The cluster size, in nodes, for whose connections descriptors are reserved.
     pub nodes: u64,
-    /// HTTP connections.
+    /// The maximum number of HTTP connections.
     pub http: u32,
-    /// gRPC connections, including those of other nodes.
+    /// The maximum number of gRPC connections, including those of other nodes.
     pub grpc: u32,
     /// RocksDB's `max_open_files`.
     pub tables: i32,
@@ -51,8 +52,8 @@ impl Descriptors {
         Descriptors::share(limit, config, MEMBERS.load(Ordering::Relaxed))
     }
 
-    /// Sets the number of the cluster's members, because `peers` may not list all of them. Call it before the limit is
-    /// divided.
+    /// Sets the number of the cluster's members, because the setting `peers` may not list all of them. Call it before
+    /// the limit is divided.
     pub fn set_members(members: u64) {
         MEMBERS.store(members, Ordering::Relaxed);
     }
@@ -67,7 +68,7 @@ impl Descriptors {
         let growth = (limit.saturating_sub(needed) / 2 / OF_A_PEER).min(GROWTH);
         let left = limit.saturating_sub(fixed + growth * OF_A_PEER);
         // If the limit is too low, the connection limits of both ports are scaled down proportionally, so that together
-        // they use half of the remaining descriptors. Each port gets at least one connection.
+        // they use at most half of the remaining descriptors. Each port gets at least one connection.
         let room = (left / 2).min(http + grpc);
         let part = |wanted: u64| {
             if limit >= needed {

@@ -18,7 +18,7 @@ const AHEAD_MS: i64 = 30 * DAY_MS;
 /// The maximum lifetime of a short-lived credential. Such a credential isn't reported, because a program renews it or
 /// it is meant to expire. Any other credential is still reported for this long after it has expired.
 const SHORT_MS: i64 = 7 * DAY_MS;
-/// The most certificates of clients that are remembered, and the most series of the metric.
+/// The maximum number of certificates of each kind that are remembered, and the maximum number of series of the metric.
 const MAX_KEPT: usize = 1_000;
 
 /// What expires.
@@ -26,7 +26,7 @@ const MAX_KEPT: usize = 1_000;
 pub enum CredentialKind {
     /// A token of the cluster.
     Token,
-    /// The last certificate of this name that a client has shown to this node.
+    /// The last certificate with a given name that a client has presented to this node.
     ClientCertificate,
     /// A certificate file of this node. It has a metric of its own.
     NodeCertificate,
@@ -43,7 +43,8 @@ pub struct Expiring {
     pub name: String,
 }
 
-/// The periods of validity that a node knows, in milliseconds since 1970.
+/// The validity periods of the credentials that a node knows, keyed by kind and name. Times are milliseconds since
+/// 1970.
 #[derive(Debug, Default)]
 pub struct Expiries(Mutex<BTreeMap<(CredentialKind, String), (i64, i64)>>);
 
@@ -69,7 +70,8 @@ impl Expiries {
         }
     }
 
-    /// Records the validity period of a certificate that is in use.
+    /// Records the validity period of a certificate that is in use, if the certificate expires soon or has just
+    /// expired. Otherwise any record with the same kind and name is removed.
     pub(crate) fn note_certificate(
         &self,
         kind: CredentialKind,
@@ -158,7 +160,7 @@ impl Collector for ExpiryMetric {
     }
 }
 
-/// Registers the metric with a sample, for the reference of metrics.
+/// Registers the metric with an example sample, so that it appears in the reference documentation of metrics.
 pub fn register_example_metrics(registry: &mut Registry) {
     let expiries = Expiries::default();
     let now_ms = SystemClock.now_ms();

@@ -20,7 +20,8 @@ pub struct JoinToken {
 }
 
 impl JoinToken {
-    /// A new token for a cluster with this `ca.crt`, or without certificates.
+    /// Creates a token for a cluster whose `ca.crt` is `authorities`. That is `None` if the cluster uses no
+    /// certificates.
     pub fn random(authorities: Option<&[u8]>) -> JoinToken {
         let letters = rand::rng().sample_iter(Alphanumeric).take(SECRET_LENGTH);
         JoinToken {
@@ -49,7 +50,7 @@ impl JoinToken {
         format!("{body}_{:08x}", crc32c::crc32c(body.as_bytes()))
     }
 
-    /// The part that admits a node.
+    /// Returns the secret, which is the part of the token that admits a node.
     pub fn secret(&self) -> &str {
         &self.secret
     }

@@ -19,9 +19,9 @@ const BACKLOG: u32 = 4_096;
 /// The bound ports.
 #[derive(Debug)]
 pub struct Listeners {
-    /// For HTTP.
+    /// The listeners for HTTP.
     pub http: ListenAddrs,
-    /// For gRPC.
+    /// The listeners for gRPC.
     pub grpc: ListenAddrs,
     /// Where `http` listens.
     pub http_address: SocketAddr,
@@ -33,7 +33,7 @@ impl Listeners {
     /// Binds all ports.
     ///
     /// # Errors
-    /// Names every address that can't be bound, with the key that configures it.
+    /// The error names every address that can't be bound, with the key that configures it.
     pub async fn bind(config: &Config) -> anyhow::Result<Listeners> {
         let mut problems = Vec::new();
         let mut bound = Vec::new();

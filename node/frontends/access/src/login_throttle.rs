@@ -1,5 +1,5 @@
-//! Counts wrong passwords by address and user. Only distinct passwords count, so an agent that repeats its old password
-//! locks nobody out.
+//! Counts wrong passwords per source address and user. Only distinct passwords count, so an agent that repeats its old
+//! password locks nobody out.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -12,7 +12,7 @@ const MAX_FAILED_LOGINS: usize = 10;
 const WINDOW: Duration = Duration::from_secs(60);
 const MAX_SOURCES: usize = 4_096;
 
-/// A salted hash, which stands for a name or a login.
+/// A salted hash of a user name, or of a login (a user name with a password).
 pub(crate) type Key = [u8; 32];
 
 /// A source address together with the user that it tries to log in as.

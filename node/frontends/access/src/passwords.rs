@@ -20,10 +20,12 @@ use crate::login_throttle::{Key, LoginSource, LoginThrottle};
 
 /// The lengths that a password may have.
 pub const PASSWORD_BYTES: RangeInclusive<usize> = 8..=1_024;
-/// The most checks that may run or wait. More are refused, so that guessing can't use up the node's time.
+/// The maximum number of checks that run or wait. More are refused, so that password guessing can't use up the node's
+/// CPU time.
 const MAX_WAITING: usize = 32;
 const MAX_REMEMBERED: usize = 4_096;
-/// A hash that matches no password. Checking it makes unknown users take as long as known ones.
+/// A hash that matches no password. It is checked for unknown users, so that their logins take as long as those of
+/// known users.
 const DUMMY_BCRYPT: &str = "$2b$10$CwTycUXWue0Thq9StjUM0uJ8r1d0Zb8eGJ4gOQ5rYxQwT0bqzqB9W";
 /// Like `DUMMY_BCRYPT`, but for users of the cluster.
 pub(crate) const DUMMY_ARGON: &str =
@@ -57,7 +59,7 @@ fn argon(password: &str, salt: &[u8]) -> [u8; HASH_BYTES] {
     hash
 }
 
-/// Whether a password has this hash, of either kind.
+/// Whether a password matches `hash`, which may be an Argon2 or a bcrypt hash.
 fn verify(password: &str, hash: &str) -> bool {
     let Some(own) = hash.strip_prefix(ARGON) else {
         return bcrypt::verify(password, hash).unwrap_or(false);
@@ -88,7 +90,7 @@ pub(crate) struct Attempt<'a> {
 pub(crate) enum Verdict {
     Right,
     Wrong,
-    /// The password was not checked, because too many wrong ones came from the client's address.
+    /// The password was not checked, because too many wrong ones for this user came from the client's address.
     Limited,
 }
 
@@ -153,7 +155,7 @@ impl Passwords {
         let is_remembered = self.right.lock().contains(&key);
         let password = attempt.password.to_owned();
         let hash = attempt.hash.unwrap_or(self.dummy_hash).to_owned();
-        // The permit moves into the task, which keeps running if the client hangs up.
+        // The permit moves into the blocking task, because that task keeps running if the client hangs up.
         let checked = tokio::task::spawn_blocking(move || (is_remembered || verify(&password, &hash), turn));
         let (fits, _turn) = checked.await.map_err(|_| busy())?;
         let is_right = fits && attempt.hash.is_some();
@@ -181,7 +183,8 @@ impl Passwords {
         (source, self.key(&[user, password, hash.unwrap_or_default()]))
     }
 
-    /// Hashes each part together with its length, so that no two logins have the same key.
+    /// Returns the salted hash of `parts`. Each part is hashed together with its length, so that no two logins have the
+    /// same key.
     fn key(&self, parts: &[&str]) -> Key {
         let mut context = Context::new(&SHA256);
         context.update(&self.salt);

@@ -9,14 +9,15 @@ use quorate_api::RefusedRequests;
 use quorate_runtime::{Clock as _, SystemClock};
 
 const MAX_RECORDS: usize = 2_048;
-/// How long a repeated refusal is counted in the same record.
+/// Repetitions of a refusal are counted in the same record for this long after its first occurrence.
 const SPAN_MS: i64 = 3_600_000;
 /// The maximum number of records per sender within `SPAN_MS`. A sender is identified by its name, or by its address if
 /// it has no name. Its further refusals share one record, so that no client can evict the records of other clients.
 const MAX_PER_SENDER: usize = 32;
 /// The maximum length of each text in a record. It is small enough that [`MAX_RECORDS`] records fit into one message.
 const MAX_TEXT_BYTES: usize = 256;
-/// The texts for the request and the reason in the shared record of a sender that has exceeded `MAX_PER_SENDER`.
+/// The texts that stand for the request and for the reason in the record that a sender's refusals share once it has
+/// exceeded `MAX_PER_SENDER`.
 const REST: [&str; 2] = ["other requests", "too many kinds to list"];
 
 /// Who has sent a refused request.
@@ -29,7 +30,7 @@ pub(crate) enum Sender {
 }
 
 impl Sender {
-    /// The sender with this name, which is empty for an unknown one.
+    /// Returns the sender with the name `who`, or an unknown sender if `who` is empty.
     pub(crate) fn named(who: &str) -> Sender {
         match who {
             "" => Sender::Unknown(String::new()),

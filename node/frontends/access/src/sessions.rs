@@ -12,8 +12,8 @@ use tokio::sync::watch;
 
 use crate::token::{self, TokenHash};
 
-/// The age up to which an unknown session is waited for. Another node may have stored such a new session, which hasn't
-/// been replicated to this node yet.
+/// If a cookie's session is unknown but younger than this, the request waits for it. Another node may have stored the
+/// session, and it may not have been replicated to this node yet.
 const NEW_MS: u64 = 10_000;
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
 
@@ -24,7 +24,7 @@ pub(crate) fn cookie_value(session: &Session, token: &str) -> String {
     format!("{}.{token}", session.created_ms)
 }
 
-/// Splits a cookie into the start of its session, the id and the secret.
+/// Splits a cookie into its session's start time, id and secret.
 fn parts(cookie: &str) -> Option<(i64, &str, &str)> {
     let (created_ms, text) = cookie.split_once('.')?;
     let (id, secret) = token::parts(text)?;

@@ -1,8 +1,8 @@
 //! Limits the connections of a port, and closes idle connections to make room for new ones.
 //!
 //! Clients keep connections open that they rarely use, and some never send a request. So a port that is full closes the
-//! connection that has been idle longest, which every client has to expect from a server. A request is refused only
-//! when all connections are busy, with an error that says why.
+//! connection that has been idle longest. Every client must be able to handle that. A request is refused only when all
+//! connections are busy, with an error that says why.
 
 use std::collections::{BTreeMap, HashMap};
 use std::pin::Pin;
@@ -23,8 +23,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// The number of *spare* connections, which may be open beyond the limit of a port. Further connections wait to be
-/// accepted. Operators and peers are served on a spare connection, but a client gets an error while all other
-/// connections are busy. Connections that are being closed count as spare too.
+/// accepted. On a spare connection, operators and peers are always served, but a client's request gets an error if all
+/// connections within the limit are busy. Connections that are being closed count as spare too.
 pub const SPARE: usize = 32;
 /// Pause after a failure to accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -34,7 +34,7 @@ const WARNING_PAUSE: Duration = Duration::from_secs(60);
 /// The kind of client on a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClientKind {
-    /// A client. Its requests are refused on a connection beyond the limit.
+    /// An ordinary client. Its requests are refused on a connection beyond the limit, unless room can be made for it.
     Client,
     /// An operator or a health probe. These need a response especially when all connections are busy.
     Operator,
@@ -58,7 +58,7 @@ pub struct Connections {
 struct State {
     next: u64,
     open: HashMap<u64, Open>,
-    /// The idle connections, in the order in which they became idle.
+    /// The ids of the idle connections, keyed by a sequence number that gives the order in which they became idle.
     idle: BTreeMap<u64, u64>,
     /// How many of the open connections are within the limit.
     within: usize,
@@ -75,8 +75,8 @@ struct Open {
 }
 
 impl Connections {
-    /// Allows at most `max` connections, plus a few spare ones. The metrics are named after `port`; `open` counts the
-    /// open connections.
+    /// Allows at most `max` connections, plus a few spare ones. `key` is the configuration key of that limit. The
+    /// metrics are named after `port`; `open` counts the open connections.
     pub fn new(
         port: &'static str,
         key: &'static str,
@@ -184,8 +184,8 @@ impl Connections {
         state.within < self.max || self.close_idle(state, true)
     }
 
-    /// Closes the connection that was idle longest. If `within` is set, only the connections within the limit are
-    /// considered.
+    /// Closes the connection that was idle longest, and returns whether there was one. If `within` is set, only the
+    /// connections within the limit are considered.
     fn close_idle(&self, state: &mut State, within: bool) -> bool {
         let State {
             idle,
@@ -230,7 +230,8 @@ impl Connection {
     /// Begins a request, which counts as running until the returned guard is dropped.
     ///
     /// # Errors
-    /// [`ErrorCode::Overloaded`] for a client if the connection is beyond the bound, and all others are busy.
+    /// [`ErrorCode::Overloaded`] for a `ClientKind::Client` if this connection is beyond the limit, and none of the
+    /// connections within the limit is idle.
     pub fn begin(self: &Arc<Self>, kind: ClientKind) -> Result<Busy, ApiError> {
         let port = &self.port;
         let mut state = port.state.lock();

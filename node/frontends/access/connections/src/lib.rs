@@ -1,7 +1,7 @@
 //! The connections of a node: their sockets, who is on the other side, and their limits.
 //!
-//! This code runs for each read and write of a socket. It is apart from `quorate-access`, which sets connections up, so
-//! that only this crate has to be optimised.
+//! This code runs for each read and write of a socket. It is a separate crate from `quorate-access`, which sets
+//! connections up, so that the compiler has to optimise only this crate for speed.
 
 mod connections;
 mod first_connection;

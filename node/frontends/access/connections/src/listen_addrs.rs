@@ -40,7 +40,7 @@ impl ListenAddrs {
         self.all.push(ListenAddr::Own(listener));
     }
 
-    /// Lets the owner of another port pass connections on.
+    /// Returns a sender through which the server of another port can pass connections to this server.
     pub fn share(&mut self) -> mpsc::Sender<TcpStream> {
         let (sender, passed) = mpsc::channel(WAITING);
         self.all.push(ListenAddr::Shared(Mutex::new(passed)));

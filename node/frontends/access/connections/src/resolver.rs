@@ -19,7 +19,7 @@ use tokio::time::Instant;
 const FRESH_WITHIN: Duration = Duration::from_millis(250);
 /// The minimum time between the start of a failed look-up and its retry.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
-/// The most names that are kept. Beyond that, the least recently requested one is forgotten.
+/// The maximum number of names that are cached. Beyond that, the name whose last look-up is the oldest is evicted.
 const MAX_NAMES: usize = 4_096;
 
 /// The answers for one name.
@@ -46,7 +46,8 @@ pub(crate) struct Resolver {
 }
 
 impl Resolver {
-    /// The addresses of `host:port`: those that `look_up` finds in time, or else the last known ones.
+    /// Returns the addresses of `name`, which has the form `host:port`. If `look_up` fails or is too slow, the last
+    /// known addresses are returned. If none are known, this waits for `look_up`.
     pub(crate) async fn resolve<F>(
         &self,
         name: &str,
@@ -97,7 +98,8 @@ impl Resolver {
             answers: Arc::default(),
             look_up_began: Instant::now(),
         });
-        // Check the reference count too: a look-up task that is still alive holds a second reference.
+        // Check the reference count too, because a cancelled look-up task leaves `is_looking_up` set. A task that is
+        // still alive holds a second reference.
         let is_under_way = known.answers.borrow().is_looking_up && Arc::strong_count(&known.answers) > 1;
         let has_just_failed =
             known.answers.borrow().error.is_some() && known.look_up_began.elapsed() < RETRY_AFTER;
@@ -161,8 +163,8 @@ mod tests {
     const NAME: &str = "peer:7401";
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Resolves a name with a fake name server that answers with this host, or fails, after `delay`. Returns the host
-    /// and the time taken.
+    /// Resolves a name with a fake name server, which answers after `delay` with an address whose last byte is `host`,
+    /// or fails if `host` is `None`. Returns the last byte of the resolved address, and the time taken.
     async fn resolve(
         resolver: &Resolver,
         name: &str,

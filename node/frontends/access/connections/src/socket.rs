@@ -111,7 +111,8 @@ pub async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Makes a connection that fails soon after its peer or link has died, without waking this process while it is idle.
+/// Opens a connection that fails soon after its peer or link has died. The kernel detects that with keep-alive probes,
+/// so an idle connection doesn't wake this process.
 pub async fn connect_to_peer(address: &str) -> io::Result<TcpStream> {
     static RESOLVER: LazyLock<Resolver> = LazyLock::new(Resolver::default);
     let addresses = RESOLVER.resolve(address, look_up).await?;
@@ -150,7 +151,7 @@ pub struct Shown {
 
 impl Shown {
     /// Tracks a certificate that is valid until the Unix time `last_s`, or indefinitely if that is `None`. `verify` is
-    /// called when `replaced` is cancelled.
+    /// called when the token `replaced` is cancelled.
     pub fn new(last_s: Option<i64>, replaced: CancellationToken, verify: Verify) -> Shown {
         Shown {
             last_s,
@@ -213,8 +214,8 @@ impl Socket {
         }
     }
 
-    /// Creates an encrypted connection whose certificates don't log anybody in. This is for connections that the web
-    /// configuration file sets up, and for those of a joining node.
+    /// Creates an encrypted connection on which a client certificate doesn't count as a login. This is for connections
+    /// whose TLS is configured by the web configuration file, and for the connections of a joining node.
     pub fn without_login(stream: Encrypted) -> Socket {
         Socket {
             remote: Arc::new(Remote {

@@ -53,7 +53,7 @@ impl Subject {
         Subject::of(&certificate).with_context(|| format!("{} names no cluster", path.display()))
     }
 
-    /// The id of its cluster.
+    /// Returns the id of the subject's cluster.
     pub fn cluster(&self) -> &str {
         let (Subject::Node { cluster, .. } | Subject::User { cluster, .. } | Subject::Authority { cluster }) =
             self;
@@ -75,8 +75,8 @@ pub fn scope_name(cluster: &str, scope: &Scope) -> String {
     format!("{SCHEME}{cluster}/role/{scope}")
 }
 
-/// Returns the alternative name that marks a certificate which a node got by joining. The cluster renews only such
-/// certificates.
+/// Returns the alternative name that marks a certificate as issued to a node when it joined. The cluster renews only
+/// such certificates.
 pub fn joined_name(cluster: &str) -> String {
     format!("{SCHEME}{cluster}/joined")
 }

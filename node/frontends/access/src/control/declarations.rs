@@ -66,7 +66,8 @@ impl AccessControl {
         })
     }
 
-    /// A user with the hash of the password.
+    /// Returns the user with this name, and the hash of the user's password. A declared user takes precedence over one
+    /// of the cluster.
     pub(super) fn user(&self, name: &str) -> Option<(User, String)> {
         let declared = self.declared.load().users.get(name).cloned();
         declared.or_else(|| self.users.load().get(name).cloned())

@@ -14,7 +14,8 @@ use crate::token::{TokenHash, hash_secret};
 
 /// How often the directory is read.
 pub(super) const READ_INTERVAL: Duration = Duration::from_secs(2);
-/// The shortest token. Tokens must be long, because only a fast hash of them is kept, and attempts aren't throttled.
+/// The minimum length of a token. Tokens must be long, because only a fast hash of them is kept, and attempts aren't
+/// throttled.
 const MIN_TOKEN_BYTES: usize = 16;
 const MAX_CREDENTIALS: usize = 1_000;
 const MAX_FILE_BYTES: u64 = 16 << 10;
@@ -29,7 +30,8 @@ pub(super) struct Declared {
     /// The name and the roles of each token.
     pub tokens: HashMap<TokenHash, (String, Vec<Scope>)>,
     pub users: Users,
-    /// For each subdirectory that is invalid and so declares nothing, the reason. The key is the subdirectory's name.
+    /// The error of each invalid subdirectory, keyed by the subdirectory's name. An invalid subdirectory declares
+    /// nothing.
     pub errors: BTreeMap<String, String>,
 }
 
@@ -37,8 +39,8 @@ pub(super) struct Declared {
 pub(super) struct Directory {
     path: PathBuf,
     read: Option<BTreeMap<String, Entries>>,
-    /// The hash of each password. Hashes are reused because hashing is slow, and a new hash would make every client's
-    /// password be checked again.
+    /// The hash of each password. Hashes are reused because hashing is slow, and because a new hash would invalidate
+    /// the cached password checks of all clients.
     hashes: HashMap<String, String>,
 }
 

@@ -58,7 +58,8 @@ impl<'a> Presented<'a> {
         Ok(Some(name))
     }
 
-    /// Returns the session cookies. They are ignored if the request has another credential.
+    /// Returns the session cookies. They are ignored if the request has an `Authorization` header, or if sign-in isn't
+    /// configured.
     pub(super) fn session_cookies(
         &self,
         sign_in: Option<SignIn<'a>>,

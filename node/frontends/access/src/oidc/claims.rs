@@ -5,12 +5,12 @@ use quorate_config::OidcConfig;
 use quorate_proto::DEFAULT_TENANT;
 use serde_json::{Map, Value};
 
-/// Most characters of a name in the audit log.
+/// The maximum number of characters of a name in the audit log.
 const MAX_NAME: usize = 128;
 const EMAIL: &str = "email";
 const EMAIL_VERIFIED: &str = "email_verified";
 
-/// A time in seconds since 1970. Some providers write fractions.
+/// Reads a claim that is a time in seconds since 1970. Some providers write fractional seconds.
 pub(super) fn time_s(claims: &Map<String, Value>, name: &str) -> Option<i64> {
     claims.get(name)?.as_f64().map(|seconds| seconds as i64)
 }
@@ -41,7 +41,8 @@ pub(super) fn has_unverified_address(claims: &Map<String, Value>, config: &OidcC
     config.groups_claim == EMAIL && is_email_verified(claims) != Some(true)
 }
 
-/// Whether the provider has left the groups out because there are too many, as Entra ID does beyond 200.
+/// Whether the provider has left the groups out because there are too many. Entra ID does that for more than 200
+/// groups.
 pub(super) fn has_too_many_groups(claims: &Map<String, Value>, config: &OidcConfig) -> bool {
     let is_elsewhere = claims
         .get("_claim_names")
@@ -50,8 +51,8 @@ pub(super) fn has_too_many_groups(claims: &Map<String, Value>, config: &OidcConf
     find(claims, &config.groups_claim).is_none() && (is_elsewhere.is_some() || is_flagged)
 }
 
-/// Adds the claims of the userinfo endpoint that the ID token lacks. `email_verified` is kept only if it came with the
-/// same `email`, so that it can't vouch for another address.
+/// Adds to the ID token's `claims` those claims of the userinfo endpoint that it lacks. `email_verified` is kept only
+/// if it came with the same `email`, so that it can't vouch for another address.
 pub(super) fn add_missing(claims: &mut Map<String, Value>, mut info: Map<String, Value>) {
     if !claims.contains_key(EMAIL) {
         claims.remove(EMAIL_VERIFIED);

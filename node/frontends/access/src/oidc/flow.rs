@@ -14,7 +14,8 @@ use crate::token::hash_secret;
 
 /// How long a person may take to sign in at the provider.
 pub(super) const LIFETIME_S: i64 = 600;
-/// The longest return path. It has to fit into a cookie, which browsers limit to 4 KiB.
+/// The maximum length of the return path, to which the browser is sent after the sign-in. It has to fit into a cookie,
+/// which browsers limit to 4 KiB.
 const MAX_RETURN_BYTES: usize = 2_000;
 
 /// A sign-in that has begun.
@@ -56,7 +57,8 @@ impl Flow {
         }
     }
 
-    /// Finds the sign-in with this `state` among the browser's cookies, and returns it with its return path.
+    /// Finds the sign-in with this `state` among the browser's cookies, and returns it with its return path. Returns
+    /// `None` if there is no such cookie, if it has expired, or if its return path is invalid.
     pub(super) fn find(
         headers: &HeaderMap,
         state: &str,

@@ -23,8 +23,8 @@ pub(super) fn header(token: &str) -> Result<Header, TokenError> {
     supported.ok_or(TokenError::Unreadable)
 }
 
-/// The claims of a token, if one of `keys` has signed it for this issuer and audience. The caller checks
-/// its times.
+/// Returns the claims of a token, if one of `keys` has signed it for this issuer and audience. The caller must check
+/// the token's period of validity.
 pub(super) fn verify<'a>(
     token: &str,
     keys: impl Iterator<Item = &'a Key>,

@@ -1,5 +1,5 @@
-//! Logins by OpenID Connect: tokens that an identity provider has signed, with roles and tenants in them, and the sign-in
-//! of people.
+//! Logins by OpenID Connect. There are two kinds: a client presents a token that an identity provider has signed and
+//! that contains its roles and tenants, or a person signs in with a browser.
 
 mod claims;
 mod flow;
@@ -38,9 +38,9 @@ pub(crate) use jwt::is_jwt;
 use keys::Key;
 pub use sign_in::{Account, Person, SignIn, SignInError};
 
-/// How far clocks may be apart.
+/// The tolerated clock skew between this node and the provider.
 const LEEWAY_S: i64 = 60;
-/// Keys are also refreshed at this interval, so that revoked ones stop being accepted.
+/// Keys are refreshed at this interval even if no unknown key is seen, so that revoked keys stop being accepted.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(3_600);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a request waits for new keys.
@@ -140,10 +140,10 @@ struct Discovered {
 }
 
 impl Provider {
-    /// The provider that the configuration names, if any.
+    /// Returns the provider that the configuration names, if any.
     ///
     /// # Errors
-    /// If one of its files can't be used.
+    /// If `alerting.external_url` is invalid, or a file that the `oidc` settings name can't be used.
     pub fn open(config: &Config) -> anyhow::Result<Option<Arc<Provider>>> {
         let url = &config.alerting.external_url;
         let config = config.oidc.clone();
@@ -307,7 +307,7 @@ impl Provider {
                 return;
             }
             self.wanted.notify_one();
-            // After a timeout, `check` reports the error.
+            // A timeout is ignored here, because `check` then reports the error.
             let _late = tokio::time::timeout(LONGEST_WAIT, tries.changed()).await;
         }
     }

@@ -6,9 +6,9 @@ use serde_json::{Map, Value};
 
 use super::claims;
 
-/// The most roles that a person can have, which is the same as for a token.
+/// The maximum number of roles that a person can have. A token has the same limit.
 const MAX_SCOPES: usize = 64;
-/// How many of a person's groups an error names.
+/// The maximum number of a person's groups that an error message lists.
 const NAMED_GROUPS: usize = 20;
 
 /// The reason why a person gets no session, although the provider has authenticated them.

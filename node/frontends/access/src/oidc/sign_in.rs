@@ -33,7 +33,7 @@ use crate::token::{NewSecret, TokenHash};
 /// Looks up a parameter of the callback by its name.
 type Parameter<'a> = dyn Fn(&str) -> Option<String> + Sync + 'a;
 
-/// The longest subject that OpenID Connect allows.
+/// The maximum length of a subject, as OpenID Connect specifies it.
 const MAX_SUBJECT_BYTES: usize = 255;
 /// Google's issuer, which is a special case. Google can offer a choice of accounts, but can't force a new login. With
 /// most other providers, it is the other way round.
@@ -133,11 +133,11 @@ pub struct Person {
     pub hash: TokenHash,
     /// The value of `Set-Cookie`, to be sent once the session is stored.
     pub cookie: String,
-    /// The URL at which the sign-in began.
+    /// The URL of the page on which the sign-in began, to which the browser returns.
     pub return_url: String,
 }
 
-/// With which account somebody wants to sign in.
+/// Which account a person wants to sign in with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Account {
     /// The account that the provider remembers, if any.
@@ -146,11 +146,11 @@ pub enum Account {
     Another,
 }
 
-/// The sign-in of people.
+/// Handles the sign-in of people through a browser.
 #[derive(Clone, Copy)]
 pub struct SignIn<'a> {
     provider: &'a Provider,
-    /// The base of all redirects. No header of a request decides where a browser is sent.
+    /// The base URL of all redirects. Redirects never depend on the headers of a request.
     external_url: &'a Url,
     session_cookie: &'a Cookie,
 }
@@ -210,7 +210,7 @@ impl<'a> SignIn<'a> {
         flow::cookie(state, self.external_url).set("", 0)
     }
 
-    /// Returns the provider's URL to which the browser goes, and the value of `Set-Cookie`.
+    /// Begins a sign-in. Returns the provider's URL to which the browser is redirected, and the value of `Set-Cookie`.
     pub fn begin(
         self,
         return_to: &'a str,
@@ -392,7 +392,7 @@ impl<'a> SignIn<'a> {
             })
     }
 
-    /// The claims of an ID token that is for this sign-in.
+    /// Verifies that an ID token is valid and belongs to this sign-in, and returns its claims.
     async fn verify(self, token: &str, flow: &Flow, now_ms: i64) -> Result<Claims, SignInError> {
         let config = &self.provider.config;
         let verify = || {

@@ -82,7 +82,7 @@ fn message(head: &Value, claims: &Value) -> String {
     format!("{}.{}", part(head), part(claims))
 }
 
-/// Publishes keys on this machine.
+/// A mock identity provider on this machine, which only publishes keys.
 struct Publisher {
     server: MockServer,
     keys: Arc<Mutex<Vec<Value>>>,

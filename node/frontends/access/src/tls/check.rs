@@ -10,7 +10,7 @@ use rustls::pki_types::{ServerName, UnixTime};
 use super::folder::{AUTHORITIES, CERTIFICATE, Loaded, REVOKED};
 
 const DAY_S: i64 = 86_400;
-/// How many days before its expiry a certificate causes a warning. A running node uses the same period.
+/// How many days before its expiry a certificate causes a warning. A running node starts to warn at the same time.
 const WARNED_DAYS: i64 = 30;
 
 /// Fails if other nodes would refuse the certificate. Warns if it expires soon, or lacks one of `hosts`.

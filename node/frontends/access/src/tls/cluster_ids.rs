@@ -25,7 +25,7 @@ pub struct ForeignCluster {
 }
 
 impl ClusterIds {
-    /// For a certificate that names this cluster.
+    /// Returns the ids for a certificate that names this cluster, and so has no other id.
     pub fn named(cluster: &str) -> ClusterIds {
         ClusterIds::new(cluster.to_owned(), Vec::new())
     }
@@ -35,10 +35,10 @@ impl ClusterIds {
         ClusterIds { preferred, former }
     }
 
-    /// The id for a data directory that belongs to the cluster `stored`.
+    /// Checks that a data directory that belongs to the cluster `stored` may be opened, and returns that id.
     ///
     /// # Errors
-    /// If the directory must not be opened.
+    /// If `stored` isn't one of these ids.
     pub fn open<'a>(&self, stored: &'a str) -> Result<&'a str, ForeignCluster> {
         let is_own = self.preferred == stored || self.former.iter().any(|id| id == stored);
         if is_own || mutant!("any_ca_opens_data") {
@@ -52,7 +52,7 @@ impl ClusterIds {
 
     /// Chooses the id for a node without data, given the cluster ids that other nodes have `reported`. If one of the
     /// former ids (those of release 0.6.0) is reported, it is chosen, because the reporting node can only have got it
-    /// from existing data. Ids of other clusters are ignored.
+    /// from existing data. Otherwise the preferred id is chosen. Ids of other clusters are ignored.
     pub fn choose(&self, reported: &[String]) -> &str {
         let former = self.former.iter().find(|id| reported.contains(id));
         former

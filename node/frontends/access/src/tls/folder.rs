@@ -64,7 +64,7 @@ pub struct TrustFiles {
     pub revoked: Vec<u8>,
 }
 
-/// The TLS configuration that the files give.
+/// The TLS configuration that is built from the files.
 pub(super) struct Loaded {
     pub(super) http: Arc<ServerConfig>,
     pub(super) grpc: Arc<ServerConfig>,
@@ -80,7 +80,7 @@ pub(super) struct Loaded {
     pub(super) replaced: CancellationToken,
     /// Whom the certificate is for.
     pub(super) subject: Subject,
-    /// The last second in which the certificate is valid, since 1970.
+    /// The last second in which the certificate is valid, as Unix time.
     pub(super) expires: i64,
     /// The earliest expiry among the authorities, in Unix seconds.
     pub(super) authorities_expire: i64,

@@ -1,4 +1,5 @@
-//! Reads what is needed to sign in the name of an authority that another program has made, such as Helm or OpenSSL.
+//! Reads the certificate of a CA that another program has made, such as Helm or OpenSSL, so that Quorate can sign
+//! certificates with that CA.
 
 use anyhow::{Context as _, anyhow, ensure};
 use aws_lc_rs::digest::{SHA256, digest};
@@ -34,8 +35,8 @@ struct CertificateFields {
     is_authority: bool,
 }
 
-/// Reads the first certificate in `pem`. Returns the cluster ids that it stands for, and the issuer parameters for
-/// signing certificates in its name with `key`.
+/// Reads the first certificate in `pem`, which must be a CA. Returns the cluster ids that it stands for, and the issuer
+/// parameters with which `key` can sign certificates as that CA.
 pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(ClusterIds, CertificateParams)> {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).context("expected a certificate as PEM")?;
     let parts = parts(&der).map_err(|_| anyhow!("the certificate can't be read"))?;
@@ -52,8 +53,8 @@ pub(super) fn describe(pem: &str, key: &KeyPair) -> anyhow::Result<(ClusterIds, 
     let mut issuer = CertificateParams::default();
     let subject = attributes(&parts.subject).context(unusable)?;
     issuer.distinguished_name = name(&subject).context(unusable)?;
-    // Check that rcgen reproduces the subject exactly. Verifiers compare names byte by byte, and rcgen can't repeat an
-    // attribute.
+    // Check that rcgen reproduces the subject exactly. Verifiers compare names byte by byte, and rcgen can't write a
+    // subject that has the same attribute twice.
     let repeated = self::parts(issuer.self_signed(key)?.der());
     ensure!(
         repeated.is_ok_and(|again| again.subject == parts.subject),
@@ -90,7 +91,8 @@ impl Attribute {
     }
 }
 
-/// The ways to encode a subject that 0.6.0 accepted, each as the tags of its attributes.
+/// Returns every encoding of a subject that release 0.6.0 accepted. Each encoding is a list with one ASN.1 string tag
+/// per attribute.
 fn encodings(subject: &[Attribute]) -> Vec<Vec<Tag>> {
     let mut all = vec![subject.iter().map(|attribute| attribute.tag).collect::<Vec<_>>()];
     for at in 0..subject.len().min(MAX_VARIED_ATTRIBUTES) {
