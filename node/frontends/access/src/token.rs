@@ -18,7 +18,7 @@ pub type TokenHash = [u8; 32];
 pub struct NewSecret {
     /// The part of the token that is not secret.
     pub id: String,
-    /// The whole token. Shown once.
+    /// The whole token. It is shown to the user only once.
     pub text: String,
     /// The hash of its secret, which the cluster stores.
     pub hash: TokenHash,

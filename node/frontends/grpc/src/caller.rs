@@ -6,7 +6,8 @@ use quorate_api::{ApiError, Caller, Grant};
 use quorate_proto::ErrorCode;
 use tonic::Request;
 
-/// The tenant that the call was admitted for, and the deadline: the smaller of the client's timeout and `max_timeout`.
+/// Returns the tenant that the call was admitted for, and the call's deadline. The timeout is the smaller of the
+/// client's timeout and `max_timeout`.
 pub(super) fn caller<T>(request: &Request<T>, max_timeout: Duration) -> Result<Caller, ApiError> {
     let grant = grant(request)?;
     let wanted = request
@@ -31,7 +32,7 @@ pub(super) fn admitted<A: Send + Sync + 'static, T>(request: &Request<T>) -> Res
     request.extensions().get::<A>().ok_or_else(unasked)
 }
 
-/// Whether the metadata `key` is `true`.
+/// Whether the metadata entry `key` is `true`. Fails if it is neither `true` nor `false`.
 pub(super) fn flag<T>(request: &Request<T>, key: &str) -> Result<bool, ApiError> {
     let Some(value) = request.metadata().get(key) else {
         return Ok(false);
@@ -43,7 +44,7 @@ pub(super) fn flag<T>(request: &Request<T>, key: &str) -> Result<bool, ApiError>
     })
 }
 
-/// The value of a `grpc-timeout` header: up to eight digits and a unit.
+/// Parses the value of a `grpc-timeout` header, which is up to eight digits and a unit.
 fn timeout(value: &str) -> Option<Duration> {
     let (digits, unit) = value.split_at_checked(value.len().checked_sub(1)?)?;
     if digits.is_empty() || digits.len() > 8 || !digits.bytes().all(|b| b.is_ascii_digit()) {

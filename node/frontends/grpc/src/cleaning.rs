@@ -1,4 +1,4 @@
-//! `quorate.v1.Cleaning`: what is done to pushed samples.
+//! `quorate.v1.Cleaning`: the configuration of HA deduplication, relabeling and aggregation of pushed samples.
 
 use quorate_api::check_tenant;
 use quorate_proto::v1::cleaning_server::Cleaning;

@@ -70,7 +70,7 @@ fn value_of(limits: &LimitsInForce, limit: &Limit) -> Option<u64> {
     found.map(|known| known.value)
 }
 
-/// Describes changes of limits for the audit log, and as the reason of a backup.
+/// Describes changes of limits. The text is used in the audit log, and as the reason of a backup.
 fn limit_changes_in_words(wanted: &LimitChanges) -> String {
     let assignments = wanted.changes.iter().map(|(name, value)| {
         let limit = LIMITS.iter().find(|limit| limit.name == name);

@@ -12,8 +12,8 @@ use tonic::{Request, Response, Status};
 use super::Frontend;
 use super::caller::grant;
 
-/// The size limit of a request. It is well above the limit of a file, so that a file that is somewhat too large gets an
-/// error which names the file's limit.
+/// The size limit of a request. It is well above the limit of a dashboard file, so that a somewhat oversized file gets
+/// an error that names the file's limit, and not a generic gRPC error.
 pub(super) const MAX_REQUEST_BYTES: usize = 2 * MAX_BYTES;
 
 /// The service.

@@ -59,10 +59,10 @@ pub use gate::{Inside, PublicGate};
 pub use otlp::OtlpService;
 pub use write::WriteService;
 
-/// What the public services share. Clones share it too.
+/// The state that the public services share. Clones share it too.
 #[derive(Clone)]
 pub struct Frontend {
-    /// Counts and refuses requests.
+    /// Counts running requests, and refuses new ones during a shutdown.
     pub gate: PublicGate,
     /// The node's APIs. They are set once the node has started.
     pub apis: Arc<OnceLock<Apis>>,
@@ -76,7 +76,7 @@ pub struct Frontend {
     pub naming: Arc<Naming>,
     /// Which experimental parts of PromQL are on.
     pub features: Features,
-    /// Whether no credentials are checked, because of the key `insecure`.
+    /// Whether no credentials are checked, because the setting `insecure` is on.
     pub admits_everybody: bool,
     /// The source of the current time for queries.
     pub clock: Arc<dyn Clock>,

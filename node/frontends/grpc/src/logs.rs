@@ -21,7 +21,8 @@ use super::query::{QueryService, value_message};
 use super::records::{bad_data, bounded, window};
 
 const DEFAULT_LINES: usize = 100;
-/// Converting more lines than this takes too long for a thread that serves connections.
+/// If a response has more lines than this, it is built off the worker thread, so that it doesn't delay other
+/// connections.
 const MANY_LINES: usize = 1_000;
 
 /// The service.
@@ -227,8 +228,8 @@ fn line_messages(entries: Vec<Entry>) -> Vec<v1::LogLine> {
     })
 }
 
-/// Decodes the lines unchanged. The tenant's limits don't apply, because a truncated line would differ from its stored
-/// copy.
+/// Decodes lines without changing them. The tenant's limits don't apply, because a truncated line would differ from its
+/// stored copy.
 fn decode(messages: Vec<v1::LogLine>) -> Result<DecodedLines, ApiError> {
     let mut decoded = DecodedLines::default();
     let mut streams = HashSet::<Arc<LineStream>>::new();

@@ -7,9 +7,9 @@ use quorate_proto::v1;
 const MESSAGE_BYTES: usize = 1 << 20;
 /// A series is split only if its samples are larger than this. Its labels can add another 1 MiB.
 const SERIES_BYTES: usize = 2 << 20;
-/// The largest encoded size of a float with its timestamp.
+/// The maximum encoded size of a float with its timestamp.
 const SAMPLE_BYTES: usize = 18;
-/// The largest encoding overhead of an item, beyond its content.
+/// The maximum encoding overhead of an item, beyond its content.
 const TAG_BYTES: usize = 6;
 
 /// Groups `items` into messages. Yields the items of each message, and whether that message is the last. There is at

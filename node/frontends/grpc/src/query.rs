@@ -80,7 +80,7 @@ impl QueryService {
     }
 }
 
-/// A result with at most `limit` series; 0 means all.
+/// Converts a query result to its message, with at most `limit` series. A `limit` of 0 means no limit.
 pub(super) fn value_message(value: Value, limit: u64, warnings: &mut Vec<String>) -> instant_response::Value {
     match value {
         Value::Scalar { timestamp_ms, value } => instant_response::Value::Scalar(v1::ScalarValue {
@@ -397,7 +397,8 @@ fn meta_params(
     }
 }
 
-/// Treats an end of 0 as not given. A client that wants only the epoch's first millisecond can pass 1.
+/// Treats an end of 0 as not given, that is, as unbounded. A client that wants only the epoch's first millisecond can
+/// pass 1.
 fn end_or_all(end_ms: i64) -> i64 {
     if end_ms == 0 { i64::MAX } else { end_ms }
 }

@@ -6,7 +6,7 @@ use quorate_attribute::Window;
 use quorate_proto::ErrorCode;
 use tonic::{Response, Status};
 
-/// The largest response. It is half of what the client accepts by default.
+/// The maximum size of a response. It is half of what Quorate's client library accepts by default.
 pub(super) const MAX_RESPONSE_BYTES: usize = 32 << 20;
 
 pub(super) fn bad_data(message: impl Into<String>) -> ApiError {

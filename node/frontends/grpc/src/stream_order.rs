@@ -8,8 +8,8 @@ use quorate_ingest::{DecodeError, grpc};
 /// Tracks the last message that contained each series. Messages are numbered from 1.
 #[derive(Default)]
 pub(super) struct StreamOrder {
-    /// For each hash of labels, the number of the last message that contained the series. A hash collision is harmless,
-    /// because it only makes a message wait.
+    /// For each series, the number of the last message that contained it, keyed by the hash of its labels. A hash
+    /// collision is harmless, because it only makes a message wait.
     last: HashMap<u64, u64>,
     messages: u64,
     /// When `last` reaches this size, the series of messages that were already answered are removed from it.

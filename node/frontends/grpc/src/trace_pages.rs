@@ -26,7 +26,7 @@ fn wrong_token() -> ApiError {
     ApiError::new(ErrorCode::BadData, what)
 }
 
-/// The token of the page that follows this span.
+/// Returns the token of the page that begins after this span.
 pub(super) fn token_after(span: &Span) -> Vec<u8> {
     token(
         span.start_ns,

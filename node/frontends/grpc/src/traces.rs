@@ -20,7 +20,8 @@ use super::trace_pages::{id_page, search_position, span_position, token_after};
 
 const DEFAULT_TRACES: usize = 20;
 const MAX_SPANS_PER_SET: u32 = 100;
-/// Encoding more spans than this takes too long for a thread that serves connections.
+/// If a response has more spans than this, it is encoded off the worker thread, so that it doesn't delay other
+/// connections.
 const MANY_SPANS: usize = 500;
 
 /// The service.
@@ -193,7 +194,7 @@ fn trace_id(text: &str) -> Result<TraceId, ApiError> {
     text.parse().map_err(|error: IdError| bad_data(error.to_string()))
 }
 
-/// The trace, without its later spans if they don't fit into `max_bytes`.
+/// Encodes a trace. If it doesn't fit into `max_bytes`, the later half of its spans is dropped until it does.
 fn encoded(trace: Trace, max_bytes: usize) -> v1::GetTraceResponse {
     let mut kept = trace.spans.len();
     let mut otlp = encode_protobuf(&trace.spans);

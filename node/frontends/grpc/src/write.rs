@@ -28,11 +28,11 @@ use super::gate::stopping;
 use super::raw::Raw;
 use super::stream_order::StreamOrder;
 
-/// How many messages of one stream are processed at a time. Further messages wait in the stream.
+/// The maximum number of messages of one stream that are processed at a time. Further messages wait in the stream.
 const STREAM_IN_FLIGHT: usize = 16;
 
-/// The service. The generated server would allocate each label, so `ingest` decodes the raw requests instead.
-/// [`Admission`](super::Admission) lets only its two methods through.
+/// The service `quorate.v1.Write`. The generated server would allocate memory for each label, so `ingest` decodes the
+/// raw requests instead. [`Admission`](super::Admission) lets only the service's two methods through.
 #[derive(Clone)]
 pub struct WriteService {
     pub(super) frontend: Frontend,

@@ -1,4 +1,5 @@
-//! Makes certificates: an authority for each cluster, whose key stays with its administrator.
+//! Creates certificates. Each cluster has its own certificate authority, whose key stays with the cluster's
+//! administrator.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -23,7 +24,8 @@ use super::{ClusterIds, Subject, foreign};
 
 const AUTHORITY_KEY: &str = "ca.key";
 const SIGNED: &str = "signed.txt";
-/// How far the start of a certificate's validity is backdated, because the clocks of nodes may be behind this one.
+/// How far the start of a certificate's validity is backdated, because the clocks of nodes may be behind this machine's
+/// clock.
 const VALID_BEFORE: Duration = Duration::from_secs(3_600);
 
 /// The first byte of an uncompressed P-256 point. Two coordinates of 32 bytes follow it.
@@ -97,7 +99,8 @@ impl Authority {
             KeyPair::from_pem(&key).with_context(|| folder.join(AUTHORITY_KEY).display().to_string())?;
         let mut name = name_of(&cluster, &key);
         if !der.windows(name.len()).any(|bytes| bytes == name.as_bytes()) {
-            // The authority has the older form of name, which contains only the cluster's id.
+            // The certificate lacks that name, so the authority has the older form of name, which contains only the
+            // cluster's id.
             name = format!("Quorate cluster {cluster}");
         }
         Ok(Authority {
@@ -111,8 +114,8 @@ impl Authority {
     }
 
     /// Reads an authority that another program has made, from `tls.crt` and `tls.key`. The first certificate in the
-    /// file is used for signing, and all are trusted. The authority signs for the id that a new cluster would get,
-    /// until [`Authority::sign_for`] selects another of the returned ids.
+    /// file is used for signing, and all are trusted. Also returns the cluster ids that the authority stands for.
+    /// Issued certificates name the id that a new cluster would get, until [`Authority::sign_for`] selects another.
     pub fn open_foreign(folder: &Path) -> anyhow::Result<(Authority, ClusterIds)> {
         let read = |name: &str| {
             let path = folder.join(name);
@@ -132,7 +135,7 @@ impl Authority {
         Ok((authority, ids))
     }
 
-    /// Sets the cluster that is named in the certificates which the authority signs from now on.
+    /// Sets the cluster id for the certificates that the authority signs from now on.
     pub fn sign_for(&mut self, cluster: &str) {
         cluster.clone_into(&mut self.cluster);
     }
@@ -142,7 +145,7 @@ impl Authority {
         self.key.serialize_pem()
     }
 
-    /// Returns the certificates that the authority tells others to trust, as PEM.
+    /// Returns the CA certificates that nodes and clients should trust, as PEM.
     pub fn certificate(&self) -> &str {
         &self.certificate
     }
@@ -161,8 +164,8 @@ impl Authority {
         write(&folder.join(SIGNED), &self.signed.text(), 0o644)
     }
 
-    /// Revokes all certificates that `subject` has so far, and returns how many there are. The revocation takes effect
-    /// wherever the new list of revoked certificates is installed.
+    /// Revokes all certificates that `subject` has so far, and returns how many of them weren't revoked before. The
+    /// revocation takes effect wherever the new list of revoked certificates is installed.
     pub fn revoke(&mut self, subject: &Subject) -> usize {
         self.signed.revoke(subject, now())
     }
@@ -180,7 +183,7 @@ impl Authority {
         &self.cluster
     }
 
-    /// A certificate for a node that is reached under these names and addresses.
+    /// Issues a certificate and a key for a node that is reached under the names and addresses in `hosts`.
     pub fn node(&mut self, node: u64, hosts: &[String], days: u32) -> anyhow::Result<Issued> {
         let (subject, params) = self.node_params(node, hosts)?;
         self.issue(&subject, params, DAY * days)
@@ -202,7 +205,7 @@ impl Authority {
         Ok(())
     }
 
-    /// A certificate, as PEM, for a node that joins and keeps its private key.
+    /// Signs a certificate for a joining node, which sends only its public key. Returns the certificate as PEM.
     pub fn sign_node(
         &mut self,
         node: u64,
@@ -266,7 +269,7 @@ impl Authority {
         Ok((subject, params))
     }
 
-    /// A certificate for somebody who uses the cluster in these roles.
+    /// Issues a certificate and a key for a user with the roles in `scopes`.
     pub fn user(&mut self, name: &str, scopes: &[Scope], lifetime: Duration) -> anyhow::Result<Issued> {
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);
         ensure!(
@@ -315,8 +318,9 @@ impl Authority {
         Ok(params.signed_by(key, &issuer)?.pem())
     }
 
-    /// Writes a certificate, its key and this authority into a folder, in the form that a node or a client reads.
-    /// Existing files are replaced. A running node loads the files as soon as they are consistent with each other.
+    /// Writes an issued certificate, its key, and this authority's certificate and revocation list into a folder, in
+    /// the form that a node or a client reads. Existing files are replaced. A running node loads the files as soon as
+    /// they are consistent with each other.
     pub fn save_issued(&self, issued: &Issued, folder: &Path) -> anyhow::Result<()> {
         fs::create_dir_all(folder).with_context(|| format!("can't create {}", folder.display()))?;
         write(&folder.join(AUTHORITIES), &self.certificate, 0o644)?;

@@ -40,7 +40,7 @@ impl JoinDialer {
         JoinDialer::encrypted(config.with_no_client_auth(), "unverified.invalid".into())
     }
 
-    /// Accepts only the certificate of this node of `cluster`, signed by one of the `authorities`.
+    /// Returns a dialer that accepts only the certificate of `node` in `cluster`, signed by one of the `authorities`.
     pub fn trusting(authorities: &[u8], cluster: String, node: u64) -> anyhow::Result<JoinDialer> {
         let mut roots = RootCertStore::empty();
         for authority in certificates(authorities, AUTHORITIES)? {
@@ -148,7 +148,8 @@ impl NodeKey {
         self.0.public_key_raw()
     }
 
-    /// Stores the files that belong to the key. The certificate comes last, so a folder that has one is complete.
+    /// Stores the certificate for the key, the authorities and the revocation list. The certificate is written last, so
+    /// a folder that has one is complete.
     pub fn certify(
         folder: &Path,
         certificate: &[u8],

@@ -10,8 +10,8 @@ use super::folder::Loaded;
 use super::{Certificates, Remote, Socket, Subject, expiry, subject};
 use crate::expiries::CredentialKind;
 
-/// Returns the socket for an encrypted connection, with the login that its certificate gives. `verified_by` are the
-/// files that were used for the handshake.
+/// Returns the socket for an encrypted connection, with the login that the other side's certificate gives.
+/// `verified_by` is the TLS configuration that was used for the handshake.
 pub(super) fn by_certificate(stream: Encrypted, own: &Arc<Certificates>, verified_by: &Loaded) -> Socket {
     let (connection, session) = stream.get_ref();
     let mut remote = Remote {

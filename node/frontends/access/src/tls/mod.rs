@@ -44,14 +44,14 @@ use crate::{Refusals, WebConfig};
 use folder::{Files, Loaded};
 use socket::Wire;
 
-/// The first byte of a connection that is encrypted.
+/// The first byte of a TLS connection.
 const HANDSHAKE: u8 = 0x16;
 
 /// The response to plain HTTP on a port that doesn't accept it. The status is 503, because senders would drop their
 /// samples on a 4xx.
 const USE_HTTPS: &[u8] = b"HTTP/1.0 503 Service Unavailable\r\ncontent-type: text/plain\r\n\r\nthis port speaks only TLS; use https://\n";
 
-/// What is spoken on a port.
+/// The protocol of a port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protocol {
     /// HTTP/1.1.
@@ -81,7 +81,7 @@ impl Tls {
     /// Reads the certificates that the configuration names.
     ///
     /// # Errors
-    /// Names the file that can't be used.
+    /// If a file can't be used. The error names the file.
     pub fn open(config: &Config) -> anyhow::Result<Tls> {
         let web = config
             .web_config_file
@@ -123,11 +123,11 @@ impl Tls {
         })
     }
 
-    /// Verifies this node's certificate as other nodes will, and as clients will that call it by these hosts. Returns
-    /// warnings.
+    /// Verifies this node's certificate in the same way as other nodes will, and as clients will when they connect to
+    /// one of `hosts`. Returns warnings.
     ///
     /// # Errors
-    /// If other nodes would refuse it.
+    /// If other nodes would refuse the certificate.
     pub fn check(&self, hosts: &[&str], now_ms: i64) -> anyhow::Result<Vec<String>> {
         let Some(own) = &self.certificates else {
             return Ok(Vec::new());
@@ -241,7 +241,8 @@ impl Tls {
         })
     }
 
-    /// Connects to another node. Whoever responds has to have that node's certificate.
+    /// Connects to another node. The server must present that node's certificate, unless this node allows plain
+    /// connections.
     pub async fn dial(&self, node: u64, address: &str) -> io::Result<Socket> {
         let connect = || async { connect_to_peer(address).await.map(Wire::Tcp) };
         self.secure(node, address, connect).await
@@ -279,7 +280,8 @@ impl Tls {
             .await
         {
             Ok(stream) => Ok(login::by_certificate(stream.into(), own, &current)),
-            // Fall back to a plain connection, which is allowed until the last node has its certificate.
+            // Fall back to a plain connection. This is allowed while a cluster is switching to TLS, when some nodes
+            // have no certificate yet.
             Err(_) if self.plain => Ok(Socket::plain(connect().await?)),
             Err(error) => Err(io::Error::new(
                 error.kind(),

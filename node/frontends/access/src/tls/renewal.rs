@@ -24,7 +24,7 @@ pub struct Renewable {
 impl Renewable {
     /// Signs the successor of the certificate with `authority`, and returns it as PEM. The authority refuses a
     /// certificate that it has revoked, even if the revocation list has reached no node yet. The new certificate is
-    /// also valid if the clock turns out to be ahead by up to `clock_error`.
+    /// backdated by `clock_error`, so that it is valid even if this clock is ahead by that much.
     pub fn renew(
         &self,
         authority: &mut Authority,
@@ -144,7 +144,7 @@ mod tests {
         Tls::open(&config).unwrap()
     }
 
-    /// Node 4, which has joined.
+    /// Returns the TLS setup of node 4, with a certificate of the kind that a node gets by joining.
     fn joined(authority: &mut Authority, folder: &Path) -> Tls {
         authority.save(folder).unwrap();
         let key = NodeKey::open(folder).unwrap();

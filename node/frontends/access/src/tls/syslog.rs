@@ -10,9 +10,9 @@ use tokio::net::TcpStream;
 use super::{Socket, Subject, Tls, login};
 
 impl Tls {
-    /// Performs the handshake with the TLS settings of the web configuration file or, without any, with the cluster's
-    /// certificates. If `writes_to` names a tenant, the cluster's certificates are always used, and the client has to
-    /// show a certificate that may write to that tenant.
+    /// Performs the handshake with the TLS settings of the web configuration file or, if there are none, with the
+    /// cluster's certificates. If `writes_to` names a tenant, the cluster's certificates are always used, and the
+    /// client has to show a certificate that may write to that tenant.
     pub async fn accept_syslog(&self, stream: TcpStream, writes_to: Option<&str>) -> io::Result<Socket> {
         if writes_to.is_none()
             && let Some(config) = self.web.as_ref().and_then(|web| web.tls())

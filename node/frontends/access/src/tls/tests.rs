@@ -30,7 +30,7 @@ fn open(folder: &Path, node_id: u64) -> Tls {
 }
 
 impl Tls {
-    /// Takes over files that have changed, as [`Tls::watch`] does every few seconds.
+    /// Reloads the files that have changed, as [`Tls::watch`] does every few seconds.
     fn reload(&self, seen: &mut Option<Files>) {
         let own = self.certificates.as_ref().unwrap();
         own.reload(seen).unwrap().unwrap();

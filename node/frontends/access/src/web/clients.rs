@@ -162,7 +162,7 @@ fn clients(
     }))
 }
 
-/// Decides by their certificates which clients may connect. These certificates never log a client in.
+/// Decides which clients may connect, based on their certificates. These certificates never count as a login.
 #[derive(Debug)]
 struct Clients {
     mandatory: bool,

@@ -105,7 +105,7 @@ impl TlsSection {
                 .any(|file| !file.as_os_str().is_empty())
     }
 
-    /// Reads what the section names.
+    /// Reads the certificate, the key and the client CAs of the section, whether they are inline or in files.
     pub(super) fn read(&self, folder: &Path) -> anyhow::Result<Material> {
         let certificate = text(self.cert.as_ref(), self.cert_file.as_ref(), folder)?;
         let key = text(self.key.as_ref(), self.key_file.as_ref(), folder)?;
@@ -117,7 +117,7 @@ impl TlsSection {
     }
 }
 
-/// The innermost key that begins at or before a line and column.
+/// Returns the innermost YAML key that begins at or before the given line and column.
 fn key_at(node: &Node, location: (u64, u64)) -> Option<&str> {
     let Value::Mapping(entries) = &node.value else {
         return None;
@@ -166,7 +166,7 @@ impl File {
     pub(super) fn users(&self) -> anyhow::Result<BTreeMap<String, String>> {
         let users = self.basic_auth_users.clone().unwrap_or_default();
         for (name, hash) in &users {
-            // A hash must have the length that bcrypt gives.
+            // Parsing checks that the hash has bcrypt's format and length.
             let parts = hash.parse::<bcrypt::HashParts>();
             ensure!(
                 parts.is_ok(),

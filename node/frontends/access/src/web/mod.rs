@@ -50,7 +50,7 @@ struct Seen {
 pub enum WebLogin {
     /// The request has the password of this user.
     User(Arc<str>),
-    /// The request has no password of any user in the file, so it needs another credential.
+    /// The request doesn't have the correct password of a user in the file, so it needs another credential.
     Needed,
     /// The client has sent too many wrong passwords.
     Limited,
@@ -82,7 +82,7 @@ impl WebConfig {
         Ok(())
     }
 
-    /// TLS, if the file has it.
+    /// Returns the TLS configuration, if the file enables TLS.
     pub(crate) fn tls(&self) -> Option<Arc<ServerConfig>> {
         self.current.load().tls.clone()
     }
@@ -119,7 +119,7 @@ impl WebConfig {
         }))
     }
 
-    /// Refuses a request beyond the rate that the file allows.
+    /// Counts a request against the file's rate limit, and fails if the limit is exceeded.
     pub fn take(&self) -> Result<(), ApiError> {
         let Some(Rate { burst, interval }) = self.current.load().rate else {
             return Ok(());

@@ -91,7 +91,7 @@ const FILES: &[(&str, bool, &str)] = &[
     ("[", false, ""),
 ];
 
-/// `promtool` gives the same verdict on each file.
+/// Also checks that `promtool` gives the same verdict on each file.
 #[test]
 fn files_are_validated_as_by_prometheus() {
     let tmp = tempfile::tempdir().unwrap();

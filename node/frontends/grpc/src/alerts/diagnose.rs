@@ -1,4 +1,4 @@
-//! `Diagnose`: the series that changed with an alert.
+//! `Diagnose`: finds the series that changed at the same time as an alert or an expression.
 
 use quorate_analysis_api::diagnose::{DEFAULT_LIMIT, DiagnoseParams, Subject};
 use quorate_proto::v1::{DiagnoseRequest, DiagnoseResponse};

@@ -11,14 +11,15 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::Stream;
 
-/// A message is sent once it has this many bytes. The size is small because the connection buffers a few messages
-/// without charging them to the tenant.
+/// A message is sent once it has this many bytes. The size is small because the connection buffers a few messages,
+/// whose memory isn't charged to the tenant.
 const BATCH_BYTES: usize = 64 << 10;
 /// If a client accepts no message for this long, the stream ends without the rest of the list.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Streams `items` in batches, and holds `charge` until the items are released. A separate task feeds the stream,
-/// because the connection doesn't poll the stream of a client that has stalled.
+/// Streams `items` in batches, and holds `charge` until all are sent or the client has stalled. A separate task feeds
+/// the stream, because the connection doesn't poll the stream of a stalled client, so the stream itself couldn't time
+/// out.
 pub(super) fn send<I: prost::Message + 'static, M: Send + 'static>(
     items: Vec<I>,
     message: fn(Vec<I>) -> M,

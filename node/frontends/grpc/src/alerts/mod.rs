@@ -47,7 +47,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The size limit of a request. It leaves room for `MAX_RULE_BYTES` of rule files, and for the names of their
 /// namespaces.
 pub(super) const MAX_REQUEST_BYTES: usize = MAX_RULE_BYTES + (1 << 20);
-/// The maximum number of a file's diagnostics that an error names.
+/// The maximum number of a file's diagnostics that an error message lists.
 const MAX_DIAGNOSTICS: usize = 20;
 /// The size limit of an error message. It is sent in a header, for which clients accept 8 KiB, and escaping may turn
 /// one byte into three.
@@ -160,7 +160,7 @@ impl AlertsService {
         }
     }
 
-    /// The configuration in force.
+    /// Returns the notification configuration that is in force.
     async fn config<T>(&self, request: &Request<T>) -> Result<NotifyConfig, ApiError> {
         let RulerResponse::Config(source) = self.ask(request, RulerRequest::Config).await? else {
             return Err(unexpected());

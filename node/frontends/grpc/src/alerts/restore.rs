@@ -1,4 +1,4 @@
-//! Stores the silences of a backup.
+//! Restores silences from a backup.
 
 use quorate_alerting::notify::{Silence, SilenceMatcher};
 use quorate_api::ApiError;

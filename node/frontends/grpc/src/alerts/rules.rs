@@ -104,8 +104,8 @@ impl AlertsService {
                 rest.len()
             ),
         };
-        // Change the groups of both query languages, because the clients of this call see both, and their revisions
-        // cover both.
+        // Change the groups of both query languages, because the clients of this call see the groups of both, and the
+        // revisions that they send cover both.
         let change = RulerRequest::ChangeRules(changes).in_languages(&Language::ALL);
         self.change(request, what, change).await.map(drop)
     }
@@ -232,7 +232,8 @@ fn change(mut namespaces: Namespaces, prune: bool) -> RulerRequest {
     RulerRequest::ApplyRules { namespaces, prune }
 }
 
-/// Returns the groups that differ between `replaced` and `wanted`, by namespace and name.
+/// Returns the groups that differ between `replaced` and `wanted`, sorted by namespace and name. If `with_lines` is
+/// set, each comes with a diff, until the diffs reach a size limit.
 fn changes(replaced: &[&LoadedGroup], wanted: &Namespaces, with_lines: bool) -> Vec<RuleGroupChange> {
     let mut versions: BTreeMap<(&str, &str), [Option<&RuleGroup>; 2]> = BTreeMap::new();
     for old in replaced {

@@ -91,7 +91,7 @@ pub(super) fn status(mut alert: DispatchedAlert) -> AlertStatus {
     }
 }
 
-/// An alert as `ListAlerts` gives it.
+/// Converts an alert to the message that `ListAlerts` returns.
 pub(super) fn message(routed: DispatchedAlert) -> v1::ToldAlert {
     let labels = routed.alert.labels.iter();
     v1::ToldAlert {
