@@ -21,8 +21,7 @@ use super::query::{QueryService, value_message};
 use super::records::{bad_data, bounded, window};
 
 const DEFAULT_LINES: usize = 100;
-/// If a response has more lines than this, it is built off the worker thread, so that it doesn't delay other
-/// connections.
+/// More lines than this are converted off the worker thread, so that the conversion doesn't delay other connections.
 const MANY_LINES: usize = 1_000;
 
 /// The service.

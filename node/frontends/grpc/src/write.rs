@@ -144,7 +144,7 @@ async fn store_streamed(
 ) -> WriteOutcome {
     let outcome = match stream_credentials.admit() {
         Ok(grant) => {
-            // The stream's own timeout bounds the whole stream, so each message gets a deadline of its own.
+            // Give each message a deadline of its own, because the call's gRPC timeout applies to the whole stream.
             let caller = Caller {
                 tenant: grant.tenant,
                 deadline: std::time::Instant::now() + frontend.write_timeout,

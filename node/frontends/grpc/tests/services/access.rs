@@ -1,4 +1,4 @@
-//! Every method, by every kind of credential.
+//! Calls every method with every kind of credential.
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -9,7 +9,7 @@ use tower::{Service as _, ServiceExt as _};
 
 use super::*;
 
-/// What a method needs: nothing, any login, or a role for a tenant or for all.
+/// What a method needs: nothing, any login, or a role for one tenant or for all tenants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Needs {
     Nothing,
@@ -159,7 +159,7 @@ fn token(tokens: &mut Tokens, scope: &str, expires_ms: i64) -> String {
 impl Served {
     /// Calls a method with an empty message, for the tenant `a`. Returns why access control refuses it, if it does.
     async fn refusal(&self, path: &str, authorization: Option<&str>) -> Option<String> {
-        // A frame of gRPC: not compressed, and no bytes.
+        // An empty, uncompressed gRPC frame.
         let body = Body::new(Full::new(Bytes::from_static(&[0; 5])));
         let mut request = http::Request::post(path)
             .header("content-type", "application/grpc")

@@ -1,4 +1,4 @@
-//! The services as clients see them, over real sockets, with a made-up node behind them.
+//! Tests the services as clients see them: over real sockets, with a fake node behind them.
 
 #![expect(clippy::unwrap_used, reason = "helpers of a test fail it")]
 
@@ -31,7 +31,7 @@ use tonic::{Code, Request, Status};
 
 use quorate_fakes::{Fake, NOW_MS};
 
-/// How long anything may take before a test has failed.
+/// The timeout after which a test fails.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Served {
@@ -272,7 +272,7 @@ async fn a_stream_of_writes_is_answered_until_the_node_stops() {
     assert_eq!(code_of(&status), ErrorCode::ShuttingDown);
 }
 
-/// Each message must be checked, because an agent keeps its stream open for days.
+/// The credential must be checked for each message, because an agent keeps its stream open for days.
 #[tokio::test]
 async fn a_revoked_token_ends_with_the_next_message_of_a_stream() {
     let served = Served::up().await;

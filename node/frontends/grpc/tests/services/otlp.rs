@@ -60,7 +60,7 @@ async fn exporters_resend_exactly_what_could_still_be_stored() {
 #[tokio::test]
 async fn skipped_values_are_counted() {
     let served = Served::up().await;
-    // One delta of the sum `a`, with the flag that says "no recorded value".
+    // One delta data point of the sum metric `a`, with the flag that says "no recorded value".
     let frame = b"\0\0\0\0\x1a\x0a\x18\x12\x16\x12\x14\x0a\x01a\x3a\x0f\x0a\x0b\x19\x01\0\0\0\0\0\0\0\x40\x01\x10\x01";
     assert_eq!(export(&served, frame).await.0, Code::Ok);
     let page = served.frontend.metrics.render().unwrap();
@@ -126,7 +126,8 @@ async fn lines_are_answered_as_spans_are() {
     let served = Served::starting().await;
     let stored = Arc::new(StoredLines::default());
     let export = async |text: &[u8]| {
-        // The text is the body of a record, in a scope, in a resource.
+        // Wrap the text in protobuf fields, from the inside out: a string value, a record's body, a record, a scope and
+        // a resource.
         let message = [0x0a, 0x2a, 0x12, 0x12, 0x0a]
             .iter()
             .fold(text.to_vec(), |inner, key| {

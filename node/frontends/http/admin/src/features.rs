@@ -9,7 +9,7 @@ use quorate_promql::ast::{AggregateOp, BinaryOp};
 use quorate_promql::parse::functions::FUNCTIONS;
 use serde::Serialize;
 
-/// The further operators that Prometheus lists together with the binary operators and the aggregations.
+/// The other operators that Prometheus lists, besides the binary operators and the aggregations.
 const OTHER_OPERATORS: [&str; 3] = ["=~", "!~", "@"];
 
 #[derive(Serialize)]
@@ -124,7 +124,7 @@ pub(super) async fn features(State(app): State<App>) -> JsonResult<Features> {
     })
 }
 
-/// Returns whether a query may use each function.
+/// Returns, for each function, whether a query may use it.
 fn functions(allows_experimental: bool) -> BTreeMap<&'static str, bool> {
     FUNCTIONS
         .iter()
@@ -132,7 +132,7 @@ fn functions(allows_experimental: bool) -> BTreeMap<&'static str, bool> {
         .collect()
 }
 
-/// Returns whether a query may use each operator and aggregation.
+/// Returns, for each operator and aggregation, whether a query may use it.
 fn operators(allows_experimental: bool) -> BTreeMap<&'static str, bool> {
     let mut operators: BTreeMap<_, _> = BinaryOp::ALL
         .map(BinaryOp::as_str)

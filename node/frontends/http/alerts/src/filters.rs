@@ -19,8 +19,8 @@ pub(super) fn includes(params: &Params, name: &str) -> Result<bool, ApiError> {
     Ok(params.flag(name)?.unwrap_or(true))
 }
 
-/// The parameter `receiver`. It is either a regular expression that matches the whole name, or the literal name, as in
-/// links.
+/// The parameter `receiver`. It matches a receiver either as a regular expression for the whole name, or as the literal
+/// name, which is what links contain.
 pub(super) struct ReceiverPattern(Matcher);
 
 impl ReceiverPattern {

@@ -172,7 +172,8 @@ pub(super) fn editors() -> Section {
     }
 }
 
-/// The routes that read and change rule groups, at the paths of all groups, of a namespace and of a group.
+/// Returns the routes that read and change rule groups. The arguments are three paths: that of all groups, that of one
+/// namespace, and that of one group.
 fn group_routes<D: Dialect>([all, namespace, group]: [&'static str; 3]) -> [Route; 6] {
     const NAMESPACE: Parameter = required(
         "namespace",

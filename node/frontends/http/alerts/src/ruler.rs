@@ -195,8 +195,8 @@ pub(crate) async fn delete_group<D: Dialect>(
     respond(delete::<D>(&app, namespace, Some(name), request).await)
 }
 
-/// Returns the names of the groups in a namespace. The copy of the tenant's rules is freed on return, because many
-/// deletions may be waiting at the same time.
+/// Returns the names of the groups in a namespace. This is a separate function so that the copy of the tenant's rules
+/// is freed before the deletion waits for its commit. Many deletions may be waiting at the same time.
 async fn group_names<D: Dialect>(
     app: &App,
     call: &RulerCall,

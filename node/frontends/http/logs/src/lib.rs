@@ -1,4 +1,4 @@
-//! Reads log lines by Loki's HTTP API, and deletes them.
+//! The routes that read log lines through Loki's HTTP API, and that delete lines.
 
 mod call;
 mod delete;
@@ -16,7 +16,7 @@ mod volume;
 
 use quorate_http_server::routes::route::Section;
 
-/// The routes of this crate, in the order of the reference.
+/// Returns the routes of this crate, in the order in which the API reference lists them.
 pub fn sections() -> Vec<Section> {
     vec![routes::section()]
 }

@@ -57,7 +57,7 @@ pub(crate) fn to_ms(ns: u64) -> i64 {
     (ns / NS_PER_MS) as i64
 }
 
-/// The parameters `start`, `end` and `since`.
+/// Returns the time range that the parameters `start`, `end` and `since` give.
 pub(crate) fn range(params: &Params, now_ms: i64) -> Result<Window, ApiError> {
     // Round up, because the clock has only milliseconds, and a line of the current millisecond may already be stored.
     let now_ns = to_ns(now_ms + 1);
@@ -78,7 +78,8 @@ pub(crate) struct Steps {
     pub(crate) step_ms: i64,
 }
 
-/// Widens the range to multiples of `step`, as Loki does when it splits a query.
+/// Returns the evaluation times of a range query. The range is widened to multiples of `step`, as Loki does when it
+/// splits a query.
 pub(crate) fn steps(params: &Params, range: Window) -> Result<Steps, ApiError> {
     let length_ms = to_ms(range.end_ns - range.start_ns);
     let default_ms = (length_ms / 1_000 / DEFAULT_STEPS).max(1) * 1_000;

@@ -9,8 +9,8 @@ use quorate_records_api::NS_PER_MS;
 use quorate_series::show_time_ms;
 
 const DEFAULT_RANGE_MS: i64 = 3_600_000;
-/// The latest time that is accepted, which is in the year 2262, where nanoseconds overflow. A time in Unix milliseconds
-/// that is mistaken for seconds is far beyond this limit.
+/// The latest time that is accepted. It is in the year 2262, when nanoseconds overflow an `i64`. A time in Unix
+/// milliseconds that is mistaken for seconds is far beyond this limit.
 const LATEST_MS: i64 = i64::MAX / NS_PER_MS as i64;
 /// The maximum number of steps if the call gives no step. For a range of one day, that is one step per minute.
 const DEFAULT_STEPS: i64 = 1_440;
@@ -45,7 +45,8 @@ impl Call {
 
     /// The range of the arguments `start` and `end`. By default it is the last hour.
     pub(crate) fn range(&self, start: Option<&str>, end: Option<&str>) -> Result<Range, ApiError> {
-        // Round to whole seconds, which are shorter in the result. Round up, so that no stored data is left out.
+        // Round to whole seconds, which take fewer characters in the result. Round up, so that no stored data is left
+        // out.
         let now_ms = (self.now_ms / 1_000 + 1) * 1_000;
         let end_ms = read_time("end", end.unwrap_or("now"), now_ms)?;
         let start_ms = match start {
@@ -93,7 +94,7 @@ impl Range {
     }
 
     /// Divides the range into steps of the argument `step`. Without that argument, a step is chosen, and the start is
-    /// moved so that the last step falls on the end of the range. The newest value matters most.
+    /// moved so that the last step falls on the end of the range, because the newest value matters most.
     pub(crate) fn steps(self, step: Option<&str>) -> Result<Steps, ApiError> {
         let length_ms = self.end_ms - self.start_ms;
         let Some(step_ms) = duration_ms("step", step)? else {

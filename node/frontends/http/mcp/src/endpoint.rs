@@ -1,6 +1,6 @@
-//! The transport Streamable HTTP: each message is a `POST`, and its response is JSON.
+//! MCP's Streamable HTTP transport: each message is a `POST`, and its response is JSON.
 //!
-//! A tool runs in the future of its request, so it is cancelled when the client closes the connection.
+//! A tool runs as part of its request's future, so it is cancelled when the client closes the connection.
 
 use std::time::Instant;
 
@@ -32,9 +32,9 @@ use crate::report::quoted;
 use crate::response::{Content, MethodResult, RpcError, RpcResponse};
 use crate::tools::{self, Tool};
 
-/// The largest request. Parsed JSON takes many times the memory of its text.
+/// The maximum size of a request. It is small because parsed JSON takes many times the memory of its text.
 pub(crate) const MAX_REQUEST_BYTES: usize = 64 << 10;
-/// The maximum number of messages in a batch. Batches are accepted only with revisions before 2025-06-18.
+/// The maximum number of messages in a batch. Batches are accepted only with protocol revisions before 2025-06-18.
 pub(crate) const MAX_BATCH: usize = 10;
 
 pub(crate) fn section() -> Section {

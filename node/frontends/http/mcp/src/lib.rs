@@ -1,8 +1,8 @@
 //! The Model Context Protocol at `/mcp`: read-only tools with which an assistant reads a tenant's data.
 //!
-//! `endpoint` is the transport, `protocol` the requests and their revisions, `response` the JSON of responses, and `tools`
-//! what is offered. There are no sessions, so any node serves any request. Each tool's result is a `report`, which bounds
-//! its size.
+//! `endpoint` is the transport, `protocol` has the requests and the protocol's revisions, `response` has the JSON of
+//! responses, and `tools` has the tools. There are no sessions, so any node serves any request. Each tool's result is a
+//! `report`, which bounds its size.
 
 mod call;
 mod endpoint;
@@ -16,7 +16,7 @@ mod tools;
 
 use quorate_http_server::routes::route::Section;
 
-/// The routes of this crate, in the order of the reference.
+/// Returns the routes of this crate, in the order in which the API reference lists them.
 pub fn sections() -> Vec<Section> {
     vec![endpoint::section()]
 }

@@ -18,13 +18,14 @@ use crate::call::Range;
 pub(crate) const MAX_RESULT_BYTES: usize = 24 << 10;
 /// The part of a result that is kept free for the notes.
 const NOTES_BYTES: usize = 2 << 10;
-/// The size limit of a list item. An item may still exceed it after the last of the [`CUTS`].
+/// The size limit of a list item. An item can exceed it only if even the strongest truncation level in [`CUTS`] isn't
+/// enough.
 const MAX_ITEM_BYTES: usize = 8 << 10;
 /// The maximum number of entries of an array within an item.
 pub(crate) const MAX_ENTRIES: usize = 64;
-/// The truncation levels, the mildest first, as bytes per string and keys per object. The first [`USUAL_CUTS`] levels
-/// are tried until an item fits its share of the result. The others apply only while the item exceeds
-/// [`MAX_ITEM_BYTES`].
+/// The truncation levels, the mildest first. Each is a maximum number of bytes per string and of keys per object. The
+/// first [`USUAL_CUTS`] levels are tried until an item fits its share of the result. The others apply only while the
+/// item exceeds [`MAX_ITEM_BYTES`].
 const CUTS: [(usize, usize); 8] = [
     (6_400, 64),
     (3_200, 64),
@@ -70,7 +71,7 @@ impl List {
         }
     }
 
-    /// Leaves room for the lists that follow.
+    /// Limits the list to `percent` of the remaining bytes, to leave room for the lists that follow.
     pub(crate) fn within_percent(self, percent: usize) -> List {
         List { percent, ..self }
     }
@@ -93,7 +94,7 @@ impl Report {
         report
     }
 
-    /// How many bytes the value of a member with this name may take.
+    /// Returns how many bytes are left for the value of a member with this name.
     fn room(&self, name: &str) -> usize {
         (MAX_RESULT_BYTES - NOTES_BYTES).saturating_sub(self.members.len() + name.len() + r#""":,"#.len())
     }
@@ -102,7 +103,7 @@ impl Report {
         self.members.push_str(&format!("\"{name}\":{json},"));
     }
 
-    /// Adds a member, unless its value is null or empty.
+    /// Adds a member, unless its value is null or empty. If the value doesn't fit, a note is added instead.
     pub(crate) fn field(&mut self, name: &str, value: impl Serialize) {
         let value = to_value(value);
         if is_nothing(&value) {
@@ -116,7 +117,7 @@ impl Report {
         }
     }
 
-    /// Adds the first items, as far as the bounds allow, and returns their number.
+    /// Adds a list with as many of the first `items` as the bounds allow, and returns how many that is.
     pub(crate) fn list(&mut self, list: List, items: impl ExactSizeIterator<Item = impl Serialize>) -> usize {
         let total = items.len();
         let room = self.room(list.name) * list.percent / 100;
@@ -185,7 +186,8 @@ impl Report {
         format!("{{{}}}", self.members.trim_end_matches(','))
     }
 
-    /// Returns the JSON of a value, truncated at the mildest level that makes it fit.
+    /// Returns the JSON of a value, truncated at the mildest level that makes it fit. See `CUTS` for what happens if
+    /// none does.
     fn fit(&mut self, value: &Value, share_bytes: usize) -> String {
         let mut json = String::new();
         let mut is_cut = false;
@@ -278,7 +280,7 @@ fn start_of(text: &str, max_bytes: usize) -> &str {
     end.map_or(text, |(at, _)| &text[..at])
 }
 
-/// The start of a client's text in quotes, for an error.
+/// Returns the start of a client's text in quotes, for an error message.
 pub(crate) fn quoted(text: &str) -> String {
     format!("{:?}", start_of(text, 100))
 }

@@ -20,7 +20,7 @@ pub(crate) const SERVER_INFO: &ServerInfo = &ServerInfo {
 pub(crate) struct RpcResponse {
     jsonrpc: &'static str,
     /// The id of the request, or null if it is unknown. The protocol's schema says to leave out an unknown id, but the
-    /// official Python client shows the message of an error only if the id is null.
+    /// official Python client shows the message of such an error only if the id is null.
     id: Value,
     #[serde(flatten)]
     outcome: Outcome,

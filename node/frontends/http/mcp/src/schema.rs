@@ -71,7 +71,7 @@ impl InputSchema {
     }
 
     /// Checks the arguments, and returns them converted to the types of the schema. `null` and empty strings count as
-    /// absent, because models send them for arguments that they mean to leave out.
+    /// absent, because models send them for arguments that they intend to leave out.
     pub(crate) fn check(&self, arguments: &Value) -> Result<Value, ApiError> {
         let refuse = |what: String| {
             let known = Vec::from_iter(self.properties.keys().map(String::as_str)).join(", ");
@@ -109,8 +109,9 @@ impl Property {
         }
     }
 
-    /// Converts a value to the type of the schema. A number is accepted for a string and the reverse, since both mean
-    /// the same: `"limit": "5"`, `"time": 1763726400`.
+    /// Converts a value to the type of the schema, or returns `None` if the schema doesn't allow it. A number is
+    /// accepted for a string, and a string for a number, since both mean the same: `"limit": "5"`, `"time":
+    /// 1763726400`.
     fn convert(&self, value: &Value) -> Option<Value> {
         let text = match value {
             Value::String(text) => text.clone(),

@@ -32,8 +32,8 @@ pub(super) async fn parse(State(app): State<App>, request: Request) -> Response 
 }
 
 async fn read_expression(app: &App, request: Request) -> Result<Expr, ApiError> {
-    // These routes have no tenant, but the queue for parsing is per tenant. So each sender is queued under its own
-    // name, which can't collide with a tenant's name.
+    // These routes have no tenant, but the queue for parsing is per tenant. So each sender is queued as if it were a
+    // tenant, under a name that no real tenant can have.
     let sender = format!("sender {}", grant(request.extensions())?.who);
     let params = query_call::params(app, request).await?;
     let text = params.get("query").unwrap_or_default().to_owned();

@@ -50,7 +50,7 @@ pub(super) async fn metadata(State(app): State<App>, request: Request) -> Respon
     query::respond(&app, request, async |_, call: QueryCall| {
         let QueryCall { apis, caller, params } = call;
         let limit = number(&params, "limit")?;
-        // Only the last description of a metric is stored, so this parameter is validated but limits nothing.
+        // Only the latest metadata of a metric is stored, so this parameter is validated but has no effect.
         number(&params, "limit_per_metric")?;
         let wanted = MetadataParams {
             family: params.get("metric").map(str::to_owned),

@@ -11,7 +11,7 @@ mod targets;
 
 use quorate_http_server::routes::route::Section;
 
-/// The routes of this crate, in the order of the reference.
+/// Returns the routes of this crate, in the order in which the API reference lists them.
 pub fn sections() -> Vec<Section> {
     vec![
         routes::queries(),

@@ -22,9 +22,9 @@ use serde::Serialize;
 const TRUNCATED: &str = "results truncated due to limit";
 /// The response header that says that `limit` has truncated the result. The last warning says so too.
 const TRUNCATED_HEADER: &str = "quorate-truncated";
-/// Response header: the read level that the response has.
+/// The response header with the read level at which the query was served.
 const LEVEL_HEADER: &str = "quorate-read-level";
-/// Response header: what was read of each shard, as JSON.
+/// The response header that says, as JSON, what was read from each shard.
 const REPORT_HEADER: &str = "quorate-read-report";
 /// The maximum length of [`REPORT_HEADER`]. Proxies commonly refuse more than 8 KiB of headers.
 const MAX_REPORT_BYTES: usize = 4 << 10;
@@ -245,9 +245,9 @@ where
     }
 }
 
-/// Reads the parameters of a request for series or labels, including the number of results to return. `explain` adapts
-/// the error for an invalid selector, because Prometheus names the parameter in that error only in a request for
-/// series.
+/// Reads the parameters of a request for series or labels, and returns them with the limit on results. `explain` adapts
+/// the error for an invalid selector, because Prometheus's error names the parameter in a request for series, but not
+/// in one for labels.
 async fn meta_params(
     QueryCall { caller, params, .. }: &QueryCall,
     explain: impl Fn(ApiError) -> ApiError,

@@ -1,4 +1,4 @@
-//! The requests that Datadog's agent sends beside its samples. They need a response, but nothing is stored.
+//! The requests that Datadog's agent sends besides its samples. They need a response, but nothing is stored.
 
 use axum::Json;
 use axum::extract::Request;

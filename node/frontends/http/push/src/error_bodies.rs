@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// An error of InfluxDB 1, InfluxDB 3 or Zabbix, or a rejection in OpenTSDB's counts.
+/// An error of InfluxDB 1, InfluxDB 3 or Zabbix, or one rejected sample in OpenTSDB's detailed response.
 #[derive(Serialize)]
 pub(super) struct ErrorMessage<'a> {
     pub(super) error: &'a str,

@@ -24,7 +24,7 @@ use super::headers::encoding;
 use super::receiver::parameters;
 
 pub(crate) async fn change(State(app): State<App>, request: Request) -> Response {
-    // Clients accept only these exact statuses as a success, and not even 204.
+    // Respond with exactly these statuses, because clients accept no other as a success, not even 204.
     let done = match *request.method() {
         Method::DELETE => StatusCode::ACCEPTED,
         _ => StatusCode::OK,

@@ -1,4 +1,4 @@
-//! Alertmanager's API, version 2, and its configuration as Mimir's API has it.
+//! Version 2 of Alertmanager's API, and Mimir's API for the notification configuration.
 
 pub(crate) mod alerts;
 pub(crate) mod config;

@@ -81,8 +81,9 @@ const POSTED_SILENCE: Schema = Named(
 
 /// Also serves a route below the prefixes that Grafana needs.
 ///
-/// When Grafana treats the node as Mimir, it adds a second `/alertmanager` to the path. In that mode, its data source
-/// test fails if Alertmanager's own paths respond too. The test passes only with the prefix `/mimir`.
+/// When Grafana treats the node as Mimir, it adds `/alertmanager` to the data source's URL. In that mode, its data
+/// source test fails if Alertmanager's own paths also respond directly below that URL. So the test passes only with the
+/// prefix `/mimir`.
 fn for_grafana_too(route: Route) -> Route {
     route.also_below("/alertmanager").also_below("/mimir")
 }

@@ -14,7 +14,8 @@ use quorate_ruler_api::EvaluationSettings;
 use quorate_runtime::off_worker;
 use quorate_series::{Labels, show_time_ms};
 
-/// The maximum number of results in all evaluations together. It allows 1,388 alerts at each minute of a day.
+/// The maximum number of results in all evaluations together. That is enough for 1,388 alerts that are evaluated every
+/// minute for a day.
 const MAX_RESULTS: usize = 2_000_000;
 /// The maximum number of alerts in a preview, and the maximum size of all their labels in bytes.
 const MAX_ALERTS: (usize, usize) = (50_000, 32 << 20);
@@ -25,8 +26,8 @@ const MAX_WARNINGS: usize = 10;
 /// How long a preview computes before it checks whether its client is still connected.
 const SLICE: Duration = Duration::from_millis(20);
 
-/// Repeats `step` for a short time. Returns `false` once `step` has returned `false`, and `true` if the time ran out
-/// first.
+/// Repeats `step` for at most about `SLICE`. Returns `false` once `step` has returned `false`, and `true` if the time
+/// ran out first.
 pub(super) fn for_a_slice(mut step: impl FnMut() -> bool) -> bool {
     let began = Instant::now();
     while step() {
@@ -133,7 +134,7 @@ impl<'a> Past<'a> {
         self.keep(replay.finish().collect())
     }
 
-    /// The result at each tick.
+    /// Evaluates `expr`, and returns its result at each tick.
     async fn query(
         &mut self,
         language: Language,
@@ -247,7 +248,7 @@ impl<'a> Past<'a> {
         }
     }
 
-    /// Implements `query` in a label's template. This blocks.
+    /// Implements the template function `query` for the templates of labels. This blocks.
     fn query_of_template(&self, expr: &str, time_ms: i64) -> Result<Vec<VectorSample>, ApiError> {
         let params = InstantParams {
             query: expr.to_owned(),

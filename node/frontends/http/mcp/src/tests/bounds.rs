@@ -18,7 +18,7 @@ use crate::report::{List, Report};
 use crate::tools::analysis::diagnosis_report;
 use crate::tools::trace::trace_report;
 
-/// The start of `now-1d`.
+/// The time that `now-1d` stands for in these tests.
 const DAY_START_MS: i64 = 1_700_000_001_000 - 86_400_000;
 
 fn labels(name: &str, nth: usize) -> Labels {

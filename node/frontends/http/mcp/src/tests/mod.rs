@@ -1,4 +1,4 @@
-//! The endpoint in front of a fake node.
+//! Tests of the endpoint, with a fake node behind it.
 
 mod bounds;
 mod protocol;

@@ -24,7 +24,7 @@ use crate::report::Report;
 use crate::response::{ListedTool, ToolHints};
 use crate::schema::InputSchema;
 
-/// The arguments of a tool, and what it does with them.
+/// The arguments of a tool, and the method that runs the tool with them.
 trait Arguments: DeserializeOwned + JsonSchema + Send + 'static {
     /// Advice on how to correct a call that was refused because of its arguments.
     const ADVICE: &'static str;

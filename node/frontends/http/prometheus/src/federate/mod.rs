@@ -27,7 +27,8 @@ pub(super) async fn federate(State(app): State<App>, request: Request) -> Respon
             write(wanted, protobuf::families(&series, wanted.escaping), gzip)
         }
         Ok(mut series) => {
-            // The text format can't express exponential buckets; Prometheus leaves them out of it as well.
+            // Leave out the histograms with exponential buckets, because the text format can't express them. Prometheus
+            // does the same.
             series.retain(|one| one.histogram.as_ref().is_none_or(|it| it.uses_custom_buckets()));
             let metrics = series.chunk_by(|a, b| {
                 name_of(&a.labels) == name_of(&b.labels) && a.histogram.is_some() == b.histogram.is_some()

@@ -87,8 +87,8 @@ struct BucketSpan {
     length: Option<u32>,
 }
 
-/// Returns one message for each run of series with the same name and type. A name whose series differ in type appears
-/// several times. Prometheus writes such series in the same way, and can read them.
+/// Returns one message for each sequence of adjacent series with the same name and type. A name whose series differ in
+/// type appears several times. Prometheus writes such series in the same way, and can read them.
 pub(super) fn families(series: &[Newest], escaping: Escaping) -> Vec<Vec<u8>> {
     series
         .chunk_by(|a, b| (name_of(&a.labels), kind(a)) == (name_of(&b.labels), kind(b)))
@@ -115,7 +115,7 @@ fn family(all: &[Newest], escaping: Escaping) -> Vec<u8> {
     family.encode_length_delimited_to_vec()
 }
 
-/// Converts a series. As in the text format, each series gets an `instance`.
+/// Converts a series. As in the text format, a series without an `instance` label gets an empty one.
 fn metric(one: &Newest, escaping: Escaping) -> Metric {
     let pair = |(name, value): (&str, &str)| LabelPair {
         name: Some(escaping.escape(name, false).into_owned()),

@@ -33,8 +33,8 @@ pub(super) fn family(all: &[Newest], escaping: Escaping) -> String {
     out
 }
 
-/// Writes `name{label="value",…} value milliseconds`. As in Prometheus, each series gets an `instance`, so that the
-/// federating server does not add its own.
+/// Writes `name{label="value",…} value milliseconds`. As in Prometheus, a series without an `instance` label gets an
+/// empty one, so that the federating server does not add its own.
 fn push_line(out: &mut String, name: &str, one: &Newest, bound: Option<f64>, value: f64, escaping: Escaping) {
     let mut pairs: Vec<String> = Vec::new();
     if is_plain(name, true) {

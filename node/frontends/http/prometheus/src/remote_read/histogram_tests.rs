@@ -77,8 +77,8 @@ fn a_growing_counter_goes_into_few_chunks_and_a_reset_begins_one() {
     all.push((time(300), Arc::new(growing(5))));
     all.push((time(301), Arc::new(growing(6))));
     assert_eq!(check(&all), 4);
-    // A histogram with the reset hint begins a new chunk although no count fell, and a stale marker gets a chunk of its
-    // own.
+    // A histogram with the reset hint begins a new chunk, even though no count has decreased. A stale marker gets a
+    // chunk of its own.
     let reset = Histogram {
         counter_reset_hint: CounterResetHint::Reset,
         ..growing(7)

@@ -22,7 +22,8 @@ use quorate_runtime::Encoding;
 use crate::headers::{encoding, media_type};
 use crate::{records, write};
 
-/// The headers that can replace parameters, for senders that can't add a query string to the path.
+/// Headers, each with the query parameter that it can replace. They are for senders that can't add a query string to
+/// the path.
 const HEADERS: [(&str, &str); 4] = [
     ("quorate-time-fields", "time"),
     ("quorate-message-fields", "message"),
@@ -47,7 +48,8 @@ pub(super) async fn to_index(
     respond(&app, Some(index), request).await
 }
 
-/// Errors are sent as plain text, because rsyslog treats any JSON without failed items as a success.
+/// Stores the documents and responds. Errors are sent as plain text, because rsyslog treats any JSON without failed
+/// items as a success.
 async fn respond(app: &App, index: Option<String>, request: Request) -> Response {
     store(app, index, request)
         .await
@@ -75,7 +77,7 @@ async fn store(app: &App, index: Option<String>, request: Request) -> Result<Res
     let api = &*app.backend.apis()?.lines;
     let bulk = lines::read_bulk(api, &mut request, &options, body)?;
     let caller = &request.caller;
-    // The memory is charged first, so that a request isn't refused after its lines are stored.
+    // Charge the response's memory before storing, so that a request isn't refused after its lines are stored.
     let held_bytes = Pieces::BYTES + bulk.items.iter().map(BulkItem::memory_bytes).sum::<usize>();
     let charge = app
         .metrics

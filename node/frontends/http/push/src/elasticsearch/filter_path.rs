@@ -28,7 +28,7 @@ impl Filter {
                 None => (&mut filter.included, pattern),
             };
             let mut names = Vec::from_iter(pattern.split('.').map(String::from));
-            // Collapse repeated `**`, because each repetition multiplies the ways in which matching has to be tried.
+            // Collapse repeated `**`, because each repetition multiplies the cost of matching.
             names.dedup_by(|one, other| one == "**" && other == "**");
             list.push(names);
         }
@@ -42,7 +42,7 @@ impl Filter {
     }
 }
 
-/// Whether the pattern matches the path or an object above it.
+/// Whether the pattern matches the path, or the path of an object that encloses it.
 fn covers(pattern: &[String], path: &[&str]) -> bool {
     match (pattern, path) {
         ([], _) => true,

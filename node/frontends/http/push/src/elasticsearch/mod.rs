@@ -1,4 +1,5 @@
-//! Elasticsearch's `_bulk`, and the calls that its senders make first. `docs/reference/logs.md` describes them.
+//! Elasticsearch's `_bulk` API, and the calls that senders make before they use it. `docs/reference/logs.md` describes
+//! them.
 
 mod bulk;
 mod filter_path;
@@ -14,7 +15,7 @@ use quorate_http_server::routes::schema::Schema::{
 };
 use quorate_http_server::routes::schema::TEXTS;
 
-/// The label `handler` of everything but `_bulk`.
+/// The value of the metrics label `handler` for all routes except `_bulk`.
 const PROBE: &str = "elasticsearch_probe";
 const PLAIN: &[&str] = &["text/plain"];
 const INDEX: Parameter = required("index", Text, "The name of an index, an alias or a data stream.");

@@ -20,8 +20,8 @@ const CLUSTER_UUID: &str = "quorate-00000000000000";
 const UNSUPPORTED: &str = "Of Elasticsearch's API, Quorate has only _bulk and the calls that shippers make before it. Send \
                            documents to /elasticsearch/_bulk. Search and delete lines with LogQL: in the Logs view, with \
                            `quorate logs`, or at /loki/api/v1.";
-/// The error for a request to list the nodes (*sniffing*). A sender that gets such a list replaces its configured
-/// addresses with it, and so loses the path prefix. After an error, it keeps its addresses.
+/// The error for a request to list the nodes (*sniffing*). A sender that got such a list would replace its configured
+/// addresses with it, and so lose the path prefix. After an error, the sender keeps its addresses.
 const NO_SNIFFING: &str = "Quorate lists no nodes, because their addresses would lack the path /elasticsearch. Turn off \
                            sniffing (in Fluentd: reload_connections false), and name the nodes or a load balancer.";
 
@@ -125,8 +125,8 @@ struct Feature {
     enabled: bool,
 }
 
-/// Reports an active licence. Logstash and Beats write only to a server that has one, and check whether it has
-/// lifecycle policies.
+/// Reports an active licence, and support for lifecycle policies. Logstash and Beats write only to a server that has a
+/// licence, and they check for that support.
 pub(super) async fn license() -> Json<LicenseInfo> {
     Json(LicenseInfo {
         license: License {
