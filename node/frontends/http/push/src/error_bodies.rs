@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-/// An error of InfluxDB 1, InfluxDB 3 or Zabbix, or one rejected sample in OpenTSDB's detailed response.
+/// An error of InfluxDB 1, InfluxDB 3 or Zabbix. It is also an entry of `errors` in OpenTSDB's response with counts.
 #[derive(Serialize)]
 pub(super) struct ErrorMessage<'a> {
     pub(super) error: &'a str,

@@ -31,7 +31,8 @@ pub(crate) async fn change(State(app): State<App>, request: Request) -> Response
     };
     match receive(&app, request).await.map(|report| report.refusals()) {
         Ok(Some(why)) if done == StatusCode::OK => plain(StatusCode::BAD_REQUEST, why),
-        // A deletion succeeds even if stale markers were refused, because a refused series needs no marker.
+        // A deletion succeeds even if stale markers were refused, because a series that is refused needs no stale
+        // marker.
         Ok(_) => plain(done, String::new()),
         Err(error) => refused(&error),
     }

@@ -35,8 +35,9 @@ pub(super) fn media_type(headers: &HeaderMap) -> String {
     media.trim().to_ascii_lowercase()
 }
 
-/// Chooses the format by the content type, for OTLP and Datadog, which have two formats at one path. Clients of the
-/// other protocols send arbitrary content types.
+/// Chooses the format by the content type, for OTLP and Datadog, which have two formats at one path. For the other
+/// protocols, `format` is kept, because their clients send arbitrary content types. Only protobuf that is sent to a
+/// route for the text format is refused.
 pub(super) fn by_content_type(format: Format, headers: &HeaderMap) -> Result<Format, ApiError> {
     let media = media_type(headers);
     match (format, media.as_str()) {

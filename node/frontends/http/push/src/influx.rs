@@ -18,8 +18,8 @@ use super::replies::INFLUX_VERSION;
 
 /// Clients check that an id has 16 hexadecimal digits, not all of them 0.
 const ID: &str = "0000000000000001";
-/// The maximum number of statements in a query. It bounds the response, to which each statement can add as many bytes
-/// as the request has.
+/// The maximum number of statements in a query. This bounds the size of the response, because the result of each
+/// statement can be as large as the request.
 const MAX_STATEMENTS: usize = 20;
 const NO_INFLUXQL: &str = "Quorate answers no InfluxQL; ask in PromQL at /api/v1/query";
 

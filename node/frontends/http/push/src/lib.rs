@@ -19,7 +19,7 @@ mod write;
 
 use quorate_http_server::routes::route::Section;
 
-/// The routes of this crate, in the order of the reference.
+/// Returns the routes of this crate, in the order in which the API reference lists them.
 pub fn sections() -> Vec<Section> {
     vec![
         prometheus_routes::remote_write(),

@@ -1,4 +1,4 @@
-//! Log lines by Loki's push, by OTLP/HTTP, and as JSON lines.
+//! Receives log lines through Loki's push API, through OTLP/HTTP, and as JSON lines.
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
@@ -16,7 +16,7 @@ use super::headers::{by_content_type, encoding, media_type};
 use super::replies::{Dialect, Reply};
 use super::{records, write};
 
-/// As in Loki, every content type other than JSON means protobuf.
+/// Handles Loki's push. As in Loki, every content type other than JSON means protobuf.
 pub(crate) async fn loki(State(app): State<App>, mut request: Request) -> Response {
     let format = match &*media_type(request.headers()) {
         "application/json" => LineFormat::LokiJson,
@@ -60,8 +60,8 @@ fn parameters(request: Request) -> (Vec<(String, String)>, Request) {
     (parameters, Request::from_parts(head, body))
 }
 
-/// Responds with 204 and no body, as these senders expect. So the response can't report truncated lines. Only the marks
-/// on those lines and the node's metrics show them.
+/// Responds to a success with 204 and no body, as these senders expect. The response therefore can't report truncated
+/// lines. Only the marks on those lines and the node's metrics show the truncation.
 fn without_content(outcome: Result<Option<String>, ApiError>) -> Response {
     match outcome {
         Ok(_) => StatusCode::NO_CONTENT.into_response(),
@@ -77,8 +77,8 @@ async fn receive(
 ) -> Result<Option<String>, ApiError> {
     let described = format.and_then(|format| Ok((format, encoding(request.headers())?)));
     let (format, mut request, body) = records::read(app, described, request).await?;
-    // For Loki, `deflate` means a raw stream without zlib's header. That header begins with the compression method 8,
-    // and a raw deflate stream never begins like that.
+    // For Loki, `deflate` means a raw stream without zlib's header. Detect this by the first byte: zlib's header begins
+    // with the compression method 8, and a raw deflate stream never does.
     if matches!(request.encoding, Some(Encoding::Deflate)) && body.first().is_some_and(|byte| byte & 15 != 8)
     {
         request.encoding = Some(Encoding::RawDeflate);

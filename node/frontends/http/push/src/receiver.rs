@@ -92,7 +92,7 @@ async fn add_labels_of_path(
     Ok(())
 }
 
-/// A request, as its head describes it.
+/// The decoder of a request, with the settings from its URL and headers.
 struct Push<'a> {
     app: &'a App,
     format: Format,
@@ -104,7 +104,7 @@ struct Push<'a> {
     body_outcome: &'a mut BodyOutcome,
 }
 
-/// What the response needs to know of the body.
+/// What decoding the body has found out that the response needs.
 #[derive(Default)]
 struct BodyOutcome {
     decoded: Decoded,
@@ -153,8 +153,8 @@ impl Decoder for Push<'_> {
             naming: &self.app.limits.naming,
             parameters: self.parameters,
         };
-        // Decode a large body off the async worker. The intake can't decide that, because it knows only the compressed
-        // size.
+        // Decode a large body off the async worker. The crate `quorate_intake` can't decide that, because it knows only
+        // the compressed size.
         let is_large = body.len() >= LARGE_BODY_BYTES;
         let decoded = off_worker(is_large, || self.format.decode(body, &context, batch))?;
         self.body_outcome.decoded = decoded;

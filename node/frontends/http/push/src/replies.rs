@@ -1,5 +1,5 @@
-//! The responses of each write protocol. A request that a retry may still store gets a 503 with `Retry-After`. That is
-//! the only status after which the senders of all protocols retry (ACK-5).
+//! The responses of each write protocol. A failed request that may succeed if it is retried gets a 503 with
+//! `Retry-After`. That is the only status after which the senders of all protocols retry (ACK-5).
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};

@@ -306,7 +306,7 @@ fn of_agents() -> Vec<Route> {
             ),
             optional("details", Text, "The same as `summary`."),
         ]),
-        // Version 1 of Datadog's API needs the prefix, because `/api/v1/series` belongs to Prometheus's API.
+        // Version 1 of Datadog's API needs the prefix `/datadog`, because `/api/v1/series` belongs to Prometheus's API.
         receiver(
             "/datadog/api/v1/series",
             Format::DatadogJson,
@@ -400,7 +400,8 @@ fn imports() -> Vec<Route> {
     ]
 }
 
-/// The label `handler` of all probes. Like every label value that has been released, it must not change.
+/// The value of the metrics label `handler` for all probes. Like every label value that has been released, it must not
+/// change.
 const PROBE: &str = "greeting";
 
 pub(super) fn probes() -> Section {

@@ -1,4 +1,4 @@
-//! Spans by OTLP/HTTP, and in Zipkin's JSON.
+//! Receives spans through OTLP/HTTP, and in Zipkin's JSON.
 
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -30,7 +30,8 @@ pub(crate) async fn export(State(app): State<App>, request: Request) -> Response
     }
 }
 
-/// Zipkin has no partial success, so rejected spans are a 400, as refused samples are in most protocols.
+/// Handles Zipkin's API. It has no partial success, so the response is a 400 if any span is rejected, as it is for
+/// refused samples in most protocols.
 pub(crate) async fn zipkin(State(app): State<App>, request: Request) -> Response {
     let media = media_type(request.headers());
     let format = if media.contains("protobuf") || media.contains("thrift") {

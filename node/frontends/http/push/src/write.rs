@@ -1,4 +1,5 @@
-//! What all HTTP write protocols share: reading the body, passing it to the intake, and plain-text responses.
+//! What all HTTP write protocols share: reading the body, passing it to the crate `quorate_intake`, and plain-text
+//! responses.
 
 use std::time::Instant;
 
@@ -13,18 +14,18 @@ use quorate_ingest::{Batch, DecodeLimits};
 use quorate_intake::Options;
 use quorate_proto::ErrorCode;
 
-/// Reads the body of a request that brings samples.
+/// Decodes the body of a request with samples.
 pub(super) trait Decoder {
     /// Returns the name of the decoder's protocol in metrics.
     fn protocol(&self) -> &'static str;
 
-    /// Whether clients resend after a failure. If they don't, the node retries for as long as a write may take.
+    /// Whether clients resend after a failure. If they don't, the node itself retries until the write's deadline.
     fn sender_resends(&self) -> bool {
         true
     }
 
     /// Decodes the body, which is still compressed, into a batch. Any additional memory that decoding takes is added to
-    /// `charge`. Returns `None` if the protocol never skips values.
+    /// `charge`. Returns a summary that counts the skipped values, or `None` if the protocol never skips any.
     fn decode(
         &mut self,
         body: &[u8],

@@ -26,12 +26,13 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
     if is_preflight {
         need = Need::Nothing;
     }
-    // Unlike in Prometheus, probes are exempt from the passwords and the rate limit of the web configuration file,
-    // because they can neither log in nor wait. Calendar programs can't log in either.
+    // Unlike in Prometheus, health probes are exempt from the passwords and the rate limit of the web configuration
+    // file, because they can neither log in nor wait. Calendar programs are exempt too, because they can't log in.
     let is_exempt = ["/-/", "/alertmanager/-/", "/calendars/"]
         .iter()
         .any(|probes| request.uri().path().starts_with(probes));
-    // People who sign in need the web UI's files and the routes of the sign-in before they have a credential.
+    // If sign-in is configured, routes that need no role are exempt too. People need the web UI's files and the sign-in
+    // routes before they have a credential.
     let is_free = need == Need::Nothing && (is_preflight || is_exempt || app.access.sign_in().is_some());
     let mut has_web_users = false;
     if let Some(web) = app.web.as_ref().filter(|_| !is_free) {
@@ -61,7 +62,7 @@ pub(super) async fn admit(app: &App, mut need: Need, request: &mut Request) -> R
         return Ok(grant);
     }
     // Protect against cross-site request forgery. Any page can make a browser send a request. The browser adds
-    // certificates and passwords by itself, and may reach nodes that the page's owner can't reach.
+    // certificates and passwords automatically, and may reach nodes that the page's owner can't reach.
     let why = if changes && is_of_foreign_page(headers) {
         "a page of another site may not change anything here, except that those of http_write_origin may send OTLP \
          and Zipkin's spans"
@@ -98,8 +99,9 @@ pub async fn admit_again(app: &App, need: Need, head: &Parts) -> Result<(), ApiE
     }
 }
 
-/// Checks the origin of a WebSocket request, because browsers apply no CORS to WebSockets. A page of another site must
-/// match `http_cors_origin`, and can't use a password or a certificate that the browser adds.
+/// Checks the origin of a WebSocket request, because browsers apply no CORS to WebSockets. A page of another site is
+/// accepted only if it matches `http_cors_origin` and the node needs no login. Otherwise the page could use a password
+/// or a certificate that the browser adds.
 pub fn check_websocket_origin(app: &App, head: &Parts) -> Result<(), ApiError> {
     let Some(origin) = head.headers.get(ORIGIN) else {
         return Ok(());
@@ -156,7 +158,7 @@ fn is_of_foreign_page(headers: &HeaderMap) -> bool {
     if let Some(from) = headers.get("sec-fetch-site") {
         return from != "same-origin" && from != "none";
     }
-    // Without encryption, browsers send only `Origin` and no `Sec-Fetch-Site`, unless the page is on this machine.
+    // Fall back to `Origin`. Over plain HTTP, browsers send `Sec-Fetch-Site` only to localhost.
     let Some(origin) = headers.get(ORIGIN) else {
         return false;
     };
@@ -191,7 +193,8 @@ pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> R
 }
 
 /// Rewrites Elasticsearch's `Authorization: ApiKey` to `Basic`, because such a key is `ID:TOKEN` in base64, like a user
-/// and a password. Some clients send the key without encoding it, so any other key becomes a `Bearer` token.
+/// and a password. Some clients send the key without encoding it, so a key that doesn't have this form becomes a
+/// `Bearer` token.
 fn translate_api_key(request: &mut Request) -> Option<()> {
     let (scheme, key) = request
         .headers()

@@ -38,7 +38,7 @@ pub struct HttpLimits {
     pub write_body: BodyLimits,
     /// How long a write may take.
     pub write_timeout: Duration,
-    /// How names of other protocols become those of Prometheus.
+    /// How the names in other protocols are converted to Prometheus's names.
     pub naming: Arc<Naming>,
     /// The limits of any other body.
     pub query_body: BodyLimits,
@@ -105,8 +105,8 @@ pub struct App {
 }
 
 impl App {
-    /// Refuses a request if its tenant is ambiguous. This is for requests that change or delete data and need only the
-    /// role `write`.
+    /// Refuses a request that names no tenant, if its login implies one tenant for writing and another for reading.
+    /// This is for requests that change or delete data and need only the role `write`.
     pub fn check_writers_tenant(&self, head: &Parts) -> Result<(), ApiError> {
         let presented = Presented::of(&head.headers, &head.extensions);
         let presented = presented.asking(head.method.as_str(), head.uri.path());

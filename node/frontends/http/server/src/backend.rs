@@ -1,6 +1,6 @@
-//! The backend of the frontends. It holds the *core*, which is the part of the node that provides `Apis`, and has no
-//! core while the node starts or stops. Frontends listen the whole time, so that readiness can be probed and senders
-//! get a `Retry-After` instead of a closed port.
+//! The backend of the frontends. It holds the *core*, which is the part of the node that provides `Apis`. The core is
+//! unavailable while the node starts or stops. Frontends listen the whole time, so that readiness can be probed and
+//! senders get a `Retry-After` instead of a closed port.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +16,8 @@ use tokio::sync::Notify;
 const RETRY_AFTER_MS: u64 = 1_000;
 /// The reason that a node gives for being unready when all shards have lost their quorum.
 pub const NO_QUORUM: &str = "no shard has a leader that is followed by a majority";
-/// The reason why a node isn't ready if only some shards have lost their quorum. Their ids follow.
+/// The reason why a node isn't ready if only some shards have lost their quorum. The ids of those shards are appended
+/// to it.
 pub const SHARDS_WITHOUT_QUORUM: &str = "these shards have no leader that is followed by a majority";
 
 /// The core once it has started, and the requests that are running in it.
@@ -105,12 +106,12 @@ impl Backend {
         }
     }
 
-    /// The running requests by name.
+    /// Returns the number of running requests for each name.
     pub fn still_running(&self) -> BTreeMap<&'static str, usize> {
         self.running.lock().clone()
     }
 
-    /// Waits until no request is running. Meaningful after [`Backend::stop`].
+    /// Waits until no request is running. Call [`Backend::stop`] first, or new requests may keep arriving.
     pub async fn drained(&self) {
         loop {
             let finished = self.finished.notified();

@@ -20,7 +20,7 @@ const MIN_GZIP_BYTES: usize = 1_024;
 /// How much of a refused request's body is read and thrown away, so that the client gets to read the
 /// response instead of a reset connection.
 const DRAIN_BYTES: usize = 1 << 20;
-/// How long the body of a refused request is read at most.
+/// The maximum time for reading the body of a refused request.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The minimum transfer rate of a body. A body that keeps arriving at least this fast never times out.
 const MIN_BYTES_PER_SECOND: u64 = 1 << 10;
@@ -28,9 +28,10 @@ const MIN_BYTES_PER_SECOND: u64 = 1 << 10;
 /// Bounds of one request body.
 #[derive(Debug, Clone, Copy)]
 pub struct BodyLimits {
-    /// The size of the largest body.
+    /// The maximum size of a body.
     pub max_bytes: u64,
-    /// How long the body may take to arrive. It gets one more second for each `MIN_BYTES_PER_SECOND` bytes received.
+    /// How long the body may take to arrive. The timeout is extended by one second for each `MIN_BYTES_PER_SECOND`
+    /// bytes received.
     pub timeout: Duration,
 }
 
@@ -175,7 +176,8 @@ pub fn takes_gzip(headers: &HeaderMap) -> bool {
 }
 
 /// Returns a body made of `pieces`, and whether that body is compressed. Each piece is produced only when the client
-/// has received the previous one. The body is compressed if `gzip` is set, unless it is small.
+/// has received the previous one. The body is compressed if `gzip` is set, unless its first piece is smaller than
+/// `MIN_GZIP_BYTES`.
 pub fn write<P>(pieces: impl Iterator<Item = P> + Send + 'static, gzip: bool) -> (Body, bool)
 where
     P: AsRef<[u8]> + Into<Bytes> + Send + 'static,

@@ -8,7 +8,8 @@ use axum::response::Response;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, StatusCode};
 
-/// How long the node delays a failure for rsyslog, which retries at once if the node is otherwise healthy.
+/// How long the node delays a failure for rsyslog. Without the delay, rsyslog would retry at once whenever the node is
+/// otherwise healthy.
 const RSYSLOG_PAUSE: Duration = Duration::from_secs(1);
 
 /// Who has sent a request of Elasticsearch's API.
@@ -37,8 +38,8 @@ impl Sender {
         // Without this header, clients ignore the response, and report that the server is an unknown product.
         let product = HeaderValue::from_static("Elasticsearch");
         response.headers_mut().insert("x-elastic-product", product);
-        // Abort the response, because rsyslog ignores the status, and removes the lines from its queue after any
-        // complete response.
+        // Make rsyslog retry by aborting the response. It ignores the status, and removes the lines from its queue
+        // after any complete response.
         if self == Sender::Rsyslog && response.status() == StatusCode::SERVICE_UNAVAILABLE {
             let failure = async {
                 tokio::time::sleep(RSYSLOG_PAUSE).await;

@@ -95,7 +95,8 @@ fn unescape(escaped: &str) -> Option<String> {
                 out.push('_');
                 rest = after;
             }
-            // Otherwise a code point in up to five hexadecimal digits, closed by an underscore.
+            // Otherwise the underscore begins a code point of up to five hexadecimal digits, which ends with another
+            // underscore.
             None => {
                 let (digits, after) = after.split_once('_')?;
                 if digits.len() >= 6 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {

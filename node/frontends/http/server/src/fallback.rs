@@ -1,4 +1,4 @@
-//! Responses to requests that no route takes.
+//! Responses to requests that match no route.
 
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -24,7 +24,8 @@ pub(super) async fn not_found(State(app): State<App>, mut request: Request) -> R
     if request.method() == Method::OPTIONS && request.uri().path().starts_with("/api/v1/") {
         return preflight();
     }
-    // As in Prometheus, a web configuration file with users hides which paths exist.
+    // Run admission first. As in Prometheus, if the web configuration file has users, a client without a login must not
+    // learn which paths exist.
     if let Err(error) = admission::admit(&app, Need::Nothing, &mut request).await {
         return admission::refused(Need::Nothing, &error, request).await;
     }
@@ -42,8 +43,8 @@ pub(super) async fn wrong_method(method: Method) -> Response {
     (StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed\n").into_response()
 }
 
-/// Adds the methods that the path accepts to the text of a 405. The router adds the `Allow` header only after all
-/// handlers and layers.
+/// Adds the methods that the path accepts to the text of a 405. This is a separate step, because the router adds the
+/// `Allow` header only after all handlers and layers have run.
 pub(super) fn naming_methods(mut response: Response) -> Response {
     if response.status() == StatusCode::METHOD_NOT_ALLOWED
         && let Some(Ok(methods)) = response.headers().get(ALLOW).map(HeaderValue::to_str)

@@ -56,7 +56,7 @@ fn parts(offer: &str) -> impl Iterator<Item = &str> {
     offer.split(';').map(str::trim)
 }
 
-/// What a response is written in.
+/// The format and the escaping of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Representation {
     /// The format of the response.
@@ -92,7 +92,7 @@ impl Representation {
         wanted
     }
 
-    /// Sets the headers that say what the response is written in, and which request headers decided that.
+    /// Sets the headers `Content-Type` and `Vary` of a response in this representation.
     pub fn describe(self, headers: &mut HeaderMap) {
         let charset = match self.format {
             Format::Protobuf => "",

@@ -50,7 +50,7 @@ enum State {
 }
 
 impl Success {
-    /// `warnings` and `infos` are written only if there are any.
+    /// Creates a response. `warnings` and `infos` are written only if there are any.
     pub fn new(data: Data, warnings: &[String], infos: &[String]) -> Success {
         let mut tail = String::new();
         for (key, texts) in [("warnings", warnings), ("infos", infos)] {
@@ -87,7 +87,8 @@ impl Success {
         out.push('}');
     }
 
-    /// Opens `data`.
+    /// Writes the start of the response, and the start of its field `data`. Data that isn't a list is written
+    /// completely.
     fn start(&self, out: &mut String) -> State {
         out.push_str("{\"status\":\"success\",\"data\":");
         let kind = match &self.data {
@@ -192,7 +193,8 @@ impl Success {
     }
 }
 
-/// Writes a float point into the list of its series. The first such point opens the list, and the last closes it.
+/// Writes a float point into the `values` list of its series, and does nothing for a histogram point. The first float
+/// point opens the list, and the last closes it.
 fn push_number_of(out: &mut String, series: &MatrixSeries, point: usize, timestamp_ms: i64, value: f64) {
     let histograms_before = series.histograms.partition_point(|(index, _)| *index < point);
     let is_histogram = series
@@ -249,7 +251,7 @@ impl Iterator for Success {
     }
 }
 
-/// A read report on one line, for a response header.
+/// Returns a read report as JSON on one line, for a response header.
 pub fn report(report: &ReadReport) -> String {
     let mut out = format!("{{\"level\":\"{}\",\"shards\":[", report.level.as_str());
     for (position, shard) in report.shards.iter().enumerate() {
@@ -283,7 +285,7 @@ fn push_point(out: &mut String, timestamp_ms: i64, value: f64) {
     out.push_str("\"]");
 }
 
-/// Labels as a JSON object.
+/// Writes labels as a JSON object.
 pub fn push_labels(out: &mut String, labels: &Labels) {
     out.push('{');
     for (position, (name, value)) in labels.iter().enumerate() {
@@ -295,7 +297,7 @@ pub fn push_labels(out: &mut String, labels: &Labels) {
     out.push('}');
 }
 
-/// A JSON string, escaping only what JSON demands.
+/// Writes a JSON string, escaping only what JSON demands.
 pub fn push_string(out: &mut String, text: &str) {
     out.push('"');
     let mut plain_from = 0;

@@ -32,7 +32,8 @@ async fn healthy() -> Response {
 async fn ready(State(app): State<App>, uri: http::Uri) -> Response {
     let mut pending = app.backend.pending();
     // A lost quorum or a lack of space makes all nodes unready at once. A load balancer would then drop all of them,
-    // and the web UI would be unreachable when it is needed most. So a probe can exclude these reasons.
+    // and the web UI would be unreachable when it is needed most. So a probe can exclude these reasons with
+    // `?exclude=quorum`.
     if uri.query() == Some("exclude=quorum") {
         let of_all_nodes = [NO_QUORUM, SHARDS_WITHOUT_QUORUM, WRITES_ARE_REFUSED];
         pending.retain(|reason| !of_all_nodes.iter().any(|beginning| reason.starts_with(beginning)));

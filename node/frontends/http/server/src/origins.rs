@@ -32,8 +32,8 @@ pub(super) fn add_headers_for_writes(origin: HeaderValue, headers: &mut HeaderMa
 #[derive(Debug)]
 pub(super) enum Origins {
     All,
-    /// The origins that match a pattern. `None` matches nothing, and stands for an invalid pattern, which the
-    /// configuration check rules out.
+    /// The origins that match a pattern. `None` stands for an invalid pattern, and matches nothing. The configuration
+    /// check rules that case out.
     Matching(Option<GoRegex>),
 }
 
@@ -50,7 +50,8 @@ impl Origins {
         !origin.is_empty() && self.allowed_origin(origin).is_some()
     }
 
-    /// Like [`Origins::contains`], except that the pattern that allows all origins matches only localhost here.
+    /// Like [`Origins::contains`], except that the pattern `.*`, which allows all origins there, matches only localhost
+    /// here.
     pub(super) fn lists(&self, origin: &HeaderValue) -> bool {
         match self {
             Origins::All => {

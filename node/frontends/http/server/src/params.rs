@@ -49,7 +49,7 @@ impl Params {
         })
     }
 
-    /// Holds charges for as long as the parameters are there.
+    /// Keeps `charges` until the parameters are dropped.
     pub fn with_charges(self, charges: Vec<Charge>) -> Params {
         Params {
             _charges: charges,
@@ -186,7 +186,7 @@ impl Params {
         })
     }
 
-    /// A parameter that is true or false, in any of Go's ways to write it.
+    /// Returns a boolean parameter, if it is given. All spellings that Go accepts are accepted.
     pub fn flag(&self, name: &str) -> Result<Option<bool>, ApiError> {
         match self.get(name) {
             None | Some("") => Ok(None),
@@ -219,7 +219,7 @@ impl Params {
     }
 }
 
-/// The error of an unusable parameter, in Prometheus's words.
+/// Returns the error for an invalid parameter, worded as in Prometheus.
 pub fn invalid(name: &str, message: &str) -> ApiError {
     bad_data(format!("invalid parameter \"{name}\": {message}"))
 }
@@ -251,8 +251,8 @@ pub fn parse_time_ms(text: &str) -> Result<i64, String> {
     date_ms(text).ok_or_else(unreadable)
 }
 
-/// Parses RFC 3339 up to the last second of the year 9999, which some clients use to mean "forever". The range of
-/// `jiff::Timestamp` ends a day before that.
+/// Parses an RFC 3339 time. It supports times up to the last second of the year 9999, which some clients use to mean
+/// "forever". `jiff::Timestamp` isn't used, because its range ends a day before that.
 fn date_ms(text: &str) -> Option<i64> {
     let pieces = Pieces::parse(text).ok()?;
     let offset = pieces.to_numeric_offset()?;
@@ -262,12 +262,12 @@ fn date_ms(text: &str) -> Option<i64> {
     Some(ms - i64::from(offset.seconds()) * 1_000)
 }
 
-/// Seconds as a float or a Prometheus duration, in milliseconds.
+/// Parses a duration into milliseconds. The text is either seconds as a float, or a Prometheus duration such as `5m`.
 pub fn parse_duration_ms(text: &str) -> Result<i64, String> {
     let unreadable = || format!("cannot parse {text:?} to a valid duration");
     if let Ok(seconds) = text.parse::<f64>() {
         let ms = seconds * 1_000.0;
-        // Prometheus counts durations in nanoseconds in 64 bits.
+        // Refuse durations that overflow 64 bits of nanoseconds, as Prometheus does.
         if ms.is_nan() || ms.abs() > i64::MAX as f64 / 1e6 {
             return Err(format!("{}. It overflows int64", unreadable()));
         }

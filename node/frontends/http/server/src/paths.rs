@@ -42,8 +42,8 @@ pub(super) fn relative(extensions: &Extensions, uri: &Uri, path: &str) -> String
 pub(super) async fn tidy(State(proxy): State<Arc<Proxy>>, mut request: Request) -> Result<Request, Response> {
     if let Some(mut path) = tidied(request.uri().path()) {
         let sent = request.uri().path().to_owned();
-        // A browser's request for the prefix keeps its trailing slash, so that it gets the web UI even if the prefix is
-        // also the path of a route, such as /metrics.
+        // If a browser requests the route prefix with a trailing slash, keep the slash. The browser then gets the web
+        // UI even if the prefix is also the path of a route, such as /metrics.
         if path == proxy.prefix() && sent.ends_with('/') && wants_html(request.headers()) {
             path.push('/');
         }
@@ -53,7 +53,7 @@ pub(super) async fn tidy(State(proxy): State<Arc<Proxy>>, mut request: Request) 
     settle(request)
 }
 
-/// Takes the prefix off a tidied path.
+/// Removes the route prefix from a path that `tidy` has normalized.
 pub(super) async fn strip_prefix(
     State(proxy): State<Arc<Proxy>>,
     mut request: Request,
@@ -61,8 +61,8 @@ pub(super) async fn strip_prefix(
     let Some(path) = proxy.below(request.uri().path()).map(str::to_owned) else {
         return Ok(request);
     };
-    // Refuse the admin API below an implicit prefix. Otherwise a request for /q/q/api/v1/admin/ would get past a proxy
-    // that strips /q and guards /q/api/v1/admin/.
+    // Refuse the admin API below a prefix that comes only from the external URL, and not from `http_route_prefix`.
+    // Otherwise a request for /q/q/api/v1/admin/ would get past a proxy that strips /q and guards /q/api/v1/admin/.
     if path.starts_with(GUARDED) && !proxy.keeps_prefix {
         let text = "the admin API is below a prefix only if http_route_prefix names it\n";
         return Err((StatusCode::NOT_FOUND, text).into_response());
@@ -75,7 +75,8 @@ pub(super) async fn strip_prefix(
             .unwrap_or_default();
     }
     if sent.is_empty() {
-        // The request is for the prefix without a trailing slash. The web UI's relative URLs need that slash.
+        // The request is for the prefix without a trailing slash. Redirect it, because the web UI's relative URLs need
+        // that slash.
         let last = proxy.prefix().rsplit('/').next().unwrap_or_default();
         return Err(redirect(StatusCode::FOUND, &format!("./{last}/"), request.uri()));
     }
@@ -167,7 +168,7 @@ fn set_path(request: &mut Request, path: &str) {
     }
 }
 
-/// Returns the path without repeated and trailing slashes, or `None` if it has none.
+/// Returns the path without repeated and trailing slashes, or `None` if it is already clean.
 fn tidied(path: &str) -> Option<String> {
     if path == "/" || !(path.contains("//") || path.ends_with('/')) {
         return None;

@@ -1,4 +1,4 @@
-//! `ETag`, `If-Match` and `If-None-Match` of the objects that have a revision (RFC 9110, section 13).
+//! The headers `ETag`, `If-Match` and `If-None-Match`, for objects that have a revision (RFC 9110, section 13).
 
 use axum::response::Response;
 use http::header::{ETAG, IF_MATCH, IF_NONE_MATCH};

@@ -8,8 +8,8 @@ use super::long_uri::escaped;
 pub(super) struct Proxy {
     /// The additional path prefix below which every route is served, such as `/quorate`. Empty if there is none.
     prefix: String,
-    /// Whether `http_route_prefix` names the prefix. Otherwise it is the path of the external URL, which a proxy may
-    /// strip.
+    /// Whether the prefix comes from `http_route_prefix`. Otherwise the prefix is the path of the external URL, which a
+    /// proxy may strip.
     pub(super) keeps_prefix: bool,
     /// The origin of the external URL, as browsers write it.
     origin: Option<String>,

@@ -48,7 +48,7 @@ pub async fn read_call(app: &App, request: Request) -> Result<(QueryCall, Durati
     ))
 }
 
-/// Runs `work`, and cancels it at the deadline of a request with this timeout.
+/// Runs `work`, and cancels it at `deadline`. `timeout` is only for the error message.
 pub async fn within<T>(
     deadline: Instant,
     timeout: Duration,
@@ -109,7 +109,7 @@ pub async fn check_matches(tenant: &str, matches: Vec<String>) -> Result<(), Api
     Ok(())
 }
 
-/// Adds the name of the invalid parameter to an error.
+/// Adds the name of the invalid parameter to a `BadData` error. Other errors are returned unchanged.
 pub fn about(error: ApiError, parameter: &str) -> ApiError {
     match error.code {
         ErrorCode::BadData => invalid(parameter, &error.message),

@@ -1,4 +1,4 @@
-//! Makes a router of the route table, with access control and metrics around each route.
+//! Builds a router from the route table, with access control and metrics around each route.
 
 use std::sync::Arc;
 use std::time::Instant;

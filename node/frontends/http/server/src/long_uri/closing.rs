@@ -35,8 +35,8 @@ pub(super) fn no_http2() -> Vec<u8> {
     .concat()
 }
 
-/// Sends `response` and keeps reading for a moment. Closing with unread bytes resets the connection, and the client may
-/// lose the response.
+/// Sends `response`, and keeps reading for a moment before closing. Closing with unread bytes would reset the
+/// connection, and the client could lose the response.
 pub(super) async fn close(mut stream: impl AsyncRead + AsyncWrite + Unpin, response: &[u8]) {
     let closed = async {
         if !response.is_empty() {
@@ -45,6 +45,6 @@ pub(super) async fn close(mut stream: impl AsyncRead + AsyncWrite + Unpin, respo
         }
         tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
     };
-    // The connection ends either way.
+    // Errors and the timeout are ignored, because the connection ends in any case.
     let _outcome: Result<io::Result<u64>, _> = tokio::time::timeout(LINGER, closed).await;
 }

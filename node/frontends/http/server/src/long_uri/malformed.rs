@@ -6,9 +6,9 @@ use axum::response::{IntoResponse, Response};
 use http::header::RETRY_AFTER;
 use http::{HeaderValue, Method, StatusCode, Uri};
 
-/// The longest URI, and the longest header name, that hyper accepts.
+/// The maximum length of a URI, and of a header name, that hyper accepts.
 pub(super) const MAX_TARGET_BYTES: usize = u16::MAX as usize - 1;
-/// The most headers that hyper accepts without allocating for each request.
+/// The maximum number of headers. Hyper accepts this many without allocating memory for each request.
 const MAX_HEADERS: usize = 100;
 
 /// Why the head of a request is refused.
@@ -44,8 +44,8 @@ impl HeadError {
         HeadError::Coding,
     ];
 
-    /// Returns the path of the route that sends this error in place of the request's response. Going through a route
-    /// keeps the response in order, after the responses to earlier requests.
+    /// Returns the path of the internal route that responds with this error. The refused request is replaced by a
+    /// request for that path, which keeps the response in order, after the responses to earlier requests.
     pub(crate) fn path(self) -> &'static str {
         match self {
             HeadError::TooLarge => "/-/refused/head-too-large",
@@ -63,7 +63,8 @@ impl HeadError {
         }
     }
 
-    /// Says what is wrong and what to do. It repeats nothing of the request, which may hold a credential.
+    /// Returns the response, which says what is wrong and what to do. It quotes nothing from the request, which may
+    /// hold a credential.
     pub(crate) fn response(self, max_head_bytes: usize, budget_bytes: u64) -> Response {
         let text = match self {
             HeadError::TooLarge => &format!(
@@ -117,7 +118,8 @@ pub(super) struct Line<'a> {
 }
 
 impl Line<'_> {
-    /// Reads a line without its line feed. The target may have any bytes but blanks and control characters, as in Go.
+    /// Parses a request line, given without its line feed. As in Go, the target may have any bytes except spaces and
+    /// control characters.
     pub(super) fn read(line: &[u8]) -> Result<Line<'_>, HeadError> {
         let line = line.strip_suffix(b"\r").unwrap_or(line);
         let blanks = memchr::memchr(b' ', line).zip(memchr::memrchr(b' ', line));

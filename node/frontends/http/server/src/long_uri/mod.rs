@@ -32,16 +32,17 @@ pub(super) use malformed::{HeadError, escaped};
 const FREE_BYTES: usize = 64 << 10;
 /// The step by which the buffer grows for a head that arrives in pieces.
 const GROWTH_BYTES: usize = 64 << 10;
-/// How many bytes this module may add to a head, by escaping its URI or by moving the query into `QUERY_HEADER`.
+/// The maximum number of bytes that this module adds to a head, by escaping its URI or by moving the query into
+/// `QUERY_HEADER`.
 const ADDED_BYTES: usize = MAX_TARGET_BYTES + 256;
 /// The header that holds the query of a URI that is too long for hyper.
 const QUERY_HEADER: &str = "quorate-long-query";
 /// The first bytes that an HTTP/2 client sends.
 const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// The first byte of TLS.
+/// The first byte of a TLS connection.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// The bounds of heads.
+/// The limits on the size of request heads.
 #[derive(Debug, Clone)]
 pub(super) struct HeadLimits {
     pub(super) max_bytes: usize,
@@ -56,10 +57,11 @@ impl HeadLimits {
     }
 }
 
-/// Holds the request that has upgraded a connection to a WebSocket. It counts as running for as long as the stream exists.
+/// Holds the guard of the request that has upgraded a connection to a WebSocket. That request counts as running for as
+/// long as the stream exists.
 pub(super) type Upgrade = Arc<OnceLock<Busy>>;
 
-/// A stream of requests whose heads hyper accepts.
+/// A connection whose request heads are rewritten, where necessary, so that hyper accepts them.
 pub(super) type Fitted<S> = Join<Heads<ReadHalf<S>>, WriteHalf<S>>;
 
 pub(super) fn fit<S: AsyncRead + AsyncWrite>(stream: S, limits: HeadLimits) -> Fitted<S> {
@@ -80,7 +82,7 @@ pub(super) async fn close<S: AsyncRead + AsyncWrite + Unpin>(stream: Fitted<S>, 
     closing::close(heads.stream.unsplit(write), &response).await;
 }
 
-/// The query of a request's address.
+/// Returns the query string of a request, from `QUERY_HEADER` if it was moved there, and otherwise from the URI.
 pub fn query(head: &Parts) -> &[u8] {
     let long = head.headers.get(QUERY_HEADER).map(|value| value.as_bytes());
     long.unwrap_or_else(|| head.uri.query().unwrap_or_default().as_bytes())
@@ -142,8 +144,8 @@ impl<S> Heads<S> {
         }
     }
 
-    /// Returns how many of the next bytes can be passed on unchanged. Any bytes after them belong to a head that has to
-    /// be buffered in `held`.
+    /// Advances the parser over `bytes`, and returns how many of them can be passed on unchanged. Any bytes after those
+    /// belong to a head that has to be buffered in `held`.
     fn follow(&mut self, bytes: &[u8]) -> usize {
         let mut at = 0;
         while at < bytes.len() {
@@ -178,7 +180,7 @@ impl<S> Heads<S> {
         at
     }
 
-    /// Examines the held head again, and returns whether something is ready now.
+    /// Examines the head in `held`, and returns whether that has put bytes for hyper into `ready`.
     fn look(&mut self) -> bool {
         if let Next::Refused(error) = self.next {
             if empty_line(&self.held, 0).is_none() {
@@ -199,8 +201,8 @@ impl<S> Heads<S> {
                 self.look()
             }
             Err(HeadError::Version) if self.held.starts_with(b"PRI * HTTP/2.0") => {
-                // Hyper stops at the preface without a response, and leaves the connection open for this module's
-                // response.
+                // Pass only the preface to hyper. Hyper stops there without a response, and leaves the connection open
+                // for this module's response.
                 self.next = Next::Http2;
                 self.ready = HTTP2_PREFACE.into();
                 self.held.clear();
@@ -213,7 +215,7 @@ impl<S> Heads<S> {
         }
     }
 
-    /// If the held head is complete, moves it to `ready`.
+    /// If the held head is complete, moves it to `ready`. Returns whether it was complete.
     fn take_head(&mut self) -> Result<bool, HeadError> {
         // Skip empty lines before a request, which HTTP ignores.
         let empty = self.held.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
@@ -335,7 +337,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Heads<S> {
     }
 }
 
-/// Returns where the first empty line ends. An empty line that begins right at `from` doesn't count.
+/// Returns the offset just past the first empty line whose preceding line feed is at or after `from`.
 fn empty_line(bytes: &[u8], from: usize) -> Option<usize> {
     let mut at = from;
     while let Some(line) = memchr::memchr(b'\n', &bytes[at..]) {
@@ -349,7 +351,8 @@ fn empty_line(bytes: &[u8], from: usize) -> Option<usize> {
     None
 }
 
-/// Returns the head with a URI that hyper accepts: escaped, and without its query if it would otherwise be too long.
+/// Returns the head with a URI that hyper accepts. The URI is escaped, and if it is then too long, its query is moved
+/// into `QUERY_HEADER`.
 fn with_fit_target(head: &[u8]) -> Result<BytesMut, HeadError> {
     let end = memchr::memchr(b'\n', head).ok_or(HeadError::NotHttp)?;
     let line = Line::read(&head[..end])?;
@@ -379,13 +382,13 @@ fn with_fit_target(head: &[u8]) -> Result<BytesMut, HeadError> {
 struct Chunks {
     /// The number of bytes that remain of the chunk, including the line break after it.
     left: u64,
-    /// The next chunk's size, as far as it is read.
+    /// The size of the next chunk, from the digits that have been read so far.
     size: u64,
     /// Whether the digits of the chunk's size have ended, while the rest of that line is still to be read.
     sized: bool,
     /// Whether the last chunk has been read. Trailer lines follow it, up to an empty line.
     ends: bool,
-    /// Whether the line has any characters.
+    /// Whether the current trailer line has any characters.
     has_text: bool,
 }
 

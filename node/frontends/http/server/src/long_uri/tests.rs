@@ -3,7 +3,7 @@ use tokio::io::AsyncReadExt;
 
 use super::*;
 
-/// What hyper gets to read when a client sends `pieces`.
+/// Returns what hyper would read if a client sent `pieces`.
 fn passed_on(pieces: &[&[u8]], max_bytes: usize, budget_bytes: u64) -> String {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {

@@ -17,7 +17,7 @@ pub struct Description {
     pub status: u16,
     /// The body of a success.
     pub response: Body,
-    /// Error statuses other than those that follow from the role, the parameters and the request body.
+    /// Additional error statuses, beyond those that are derived from the route's role, parameters and request body.
     pub errors: &'static [u16],
     /// The format of errors, if it is not that of the section.
     pub error_format: Option<ErrorFormat>,
@@ -36,7 +36,7 @@ pub enum Body {
     Json(Schema),
     /// JSON in the field `data` of Prometheus's response envelope.
     Data(Schema),
-    /// Any of these media types, and what the body holds.
+    /// A body in any of these media types. The second field describes its content.
     Media(&'static [&'static str], &'static str),
     /// The route's parameters as a form, in place of a query string.
     Form,

@@ -92,7 +92,8 @@ pub struct Route {
     pub description: Description,
 }
 
-/// A route under construction that has no role yet. `R` is [`Body`] if the type of its handler determines the response.
+/// A route under construction that has no role yet. `R` is [`Body`] if the documented response is derived from the
+/// handler's return type, and `()` otherwise.
 pub struct Unguarded<R = ()> {
     methods: &'static [Method],
     path: &'static str,
@@ -290,7 +291,8 @@ impl Route {
         self
     }
 
-    /// Names error statuses other than those that follow from the role, the parameters and the request body.
+    /// Documents additional error statuses, beyond those that are derived from the route's role, parameters and request
+    /// body.
     pub fn errors(mut self, statuses: &'static [u16]) -> Route {
         self.description.errors = statuses;
         self
