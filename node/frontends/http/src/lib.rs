@@ -15,7 +15,7 @@ use quorate_http_server::routes::route::Section;
 pub use quorate_http_server::{Backend, NO_QUORUM, Running, SHARDS_WITHOUT_QUORUM};
 use tokio_util::sync::CancellationToken;
 
-/// All routes, in the order of the reference.
+/// Returns all routes, in the order in which the API reference lists them.
 fn sections() -> Vec<Section> {
     let apis = [
         quorate_http_prometheus::sections(),

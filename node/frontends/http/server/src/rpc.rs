@@ -14,7 +14,7 @@ use quorate_api::ApiError;
 
 use crate::body;
 
-/// The largest body that is parsed before its sender is known.
+/// The maximum size of a body that is parsed before its sender is authenticated.
 const MAX_NAMED_BYTES: usize = 16 << 10;
 /// How long admission waits for the body of an RPC request.
 const BODY_WAIT: Duration = Duration::from_secs(1);
@@ -43,7 +43,8 @@ struct Operation(&'static str);
 
 impl Rpc {
     /// Finds the operation in the body, and records it in the request's extensions. Only the first piece of the body is
-    /// examined, which the connection has buffered anyway. So a client without a credential can't use up memory.
+    /// examined, which the connection has buffered anyway, so a client without a credential can't use up memory. If
+    /// that piece doesn't name an operation, nothing is recorded.
     pub(crate) async fn name_operation(self, request: Request) -> Request {
         if request.headers().contains_key(EXPECT) {
             return request;

@@ -67,7 +67,7 @@ pub fn serve(
             &app.metrics,
         );
         let connections = TaskTracker::new();
-        // Aborts the connections when this future is dropped.
+        // Cancelling this token aborts the connections. The guard cancels it when this future is dropped.
         let abort = CancellationToken::new();
         let _abort_on_drop = abort.clone().drop_guard();
         loop {
@@ -147,7 +147,7 @@ async fn connection(
         tracing::debug!(%error, "an HTTP connection broke off");
     }
     let timed_out = outcome.is_err_and(|error| error.is_timeout());
-    // After an upgrade, the handler of the WebSocket has the stream.
+    // After an upgrade there is nothing to close, because the handler of the WebSocket owns the stream.
     let Some(parts) = connection.into_parts() else {
         return;
     };
@@ -222,7 +222,7 @@ struct StallGuard<S> {
     stream: S,
     timeout: Duration,
     stalled: Option<Pin<Box<Sleep>>>,
-    /// Whether a write waits for the other side.
+    /// Whether a write is waiting for the other side to read.
     unsent: Arc<AtomicBool>,
 }
 

@@ -45,7 +45,7 @@ impl Success {
         Ok(Success::json(iter::once(text)))
     }
 
-    /// The JSON text that `parts` make together.
+    /// Returns a JSON response whose text is the concatenation of `parts`.
     pub fn json(parts: impl Iterator<Item = String> + Send + 'static) -> Success {
         let mut parts = parts.fuse();
         let pieces = iter::from_fn(move || {
@@ -66,7 +66,7 @@ impl Success {
 
     /// A body of this media type.
     pub fn bytes(media: &'static str, message: Vec<u8>) -> Success {
-        // The message is split, because each piece is compressed in one go, which blocks the connection's thread.
+        // Split the message, because compressing a piece blocks the connection's thread until the whole piece is done.
         let starts = (0..message.len()).step_by(PIECE_BYTES);
         let pieces = starts.map(move |start| message[start..message.len().min(start + PIECE_BYTES)].to_vec());
         Success {
@@ -100,7 +100,7 @@ impl Success {
         }
     }
 
-    /// The response, which is compressed if `gzip` and if it is not short.
+    /// Builds the HTTP response. Its body is compressed if `gzip` is set, unless it is short.
     pub fn respond(self, gzip: bool) -> Response {
         let (body, compressed) = body::write(self.pieces, gzip);
         let mut response = Response::new(body);

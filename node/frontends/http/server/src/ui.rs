@@ -41,7 +41,8 @@ pub(super) const MOVED: [(&str, &str); 3] = [
     ("/tsdb-status", "/cardinality"),
 ];
 
-/// The view for one of Grafana's links to a dashboard, `/d/UID/slug?query`, or to one of its panels, `/d-solo/…`.
+/// Returns the web UI's view for a Grafana link to a dashboard, `/d/UID/slug?query`, or to one of its panels,
+/// `/d-solo/…`.
 pub(super) fn dashboard_view(uri: &Uri) -> Option<String> {
     let (rest, mode) = match uri.path().strip_prefix("/d-solo/") {
         Some(rest) => (rest, "&kiosk"),

@@ -79,7 +79,7 @@ pub(crate) fn error_statuses(route: &Route) -> BTreeSet<u16> {
             400,
             description.request.is_some() || !description.parameters.is_empty(),
         ),
-        // The name of the tenant may be invalid.
+        // A route for a tenant can fail with 400, because the name of the tenant may be invalid.
         (400, matches!(route.need, Need::Tenant(_))),
         (401, route.need != Need::Nothing),
         (403, matches!(route.need, Need::Tenant(_) | Need::Cluster(_))),
@@ -96,7 +96,8 @@ pub(crate) fn error_statuses(route: &Route) -> BTreeSet<u16> {
         .collect()
 }
 
-/// The format of an error. Access control has formats of its own.
+/// Returns the format of a route's error with this status. The errors of access control, 401 and 403, have formats of
+/// their own.
 pub(super) fn error_format(section: &Section, route: &Route, status: u16) -> ErrorFormat {
     match status {
         401 | 403 if route.rpc.is_some() => ErrorFormat::OfProtocol,

@@ -234,7 +234,7 @@ fn linked(schema: &Value) -> String {
     }
 }
 
-/// The description of a schema as a line of comment, if it has one.
+/// Returns the description of a schema as a comment line, or an empty string if it has none.
 fn comment(schema: &Value, indent: &str) -> String {
     let description = schema["description"].as_str();
     description

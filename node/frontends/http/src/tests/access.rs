@@ -1,4 +1,4 @@
-//! Every route, by every kind of credential.
+//! Calls every route with every kind of credential.
 
 use futures_util::FutureExt as _;
 use quorate_access::{NewSecret, Tokens};
@@ -439,7 +439,7 @@ fn pages_of_write_origins_may_send_otlp_and_zipkin_and_nothing_else() {
     assert_eq!((refused.status, &*allowed(&refused)[0]), (401, "http://shop"));
 }
 
-/// With a `Basic` challenge, the browser would ask for a password before the page can.
+/// The web UI must get no `Basic` challenge, because the browser would then ask for a password before the web UI can.
 #[test]
 fn the_page_is_not_answered_with_a_dialogue_of_the_browser() {
     let server = server();

@@ -1,4 +1,4 @@
-//! The routes about alerts, in front of a backend that answers what the test has given it.
+//! Tests the routes about alerts, with a fake backend that returns the responses that the test has given it.
 
 use std::collections::BTreeMap;
 

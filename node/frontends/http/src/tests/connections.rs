@@ -27,7 +27,7 @@ fn slow_headers_and_idle_connections_are_cut_off() {
     }
 }
 
-/// `GET` of a path that is too long for the client that other tests use.
+/// Sends a `GET` over a raw connection, for a path that is too long for the client that other tests use.
 fn get_long(server: &Server, path: &str) -> String {
     let head = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
     read_all(server.raw(&head))

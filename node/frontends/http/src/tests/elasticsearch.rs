@@ -142,7 +142,8 @@ fn what_may_pass_is_a_503_for_the_whole_request() {
     );
 }
 
-/// After a complete 503, rsyslog keeps its lines only in a buffer that the next failed connection empties.
+/// rsyslog could lose lines after a complete 503, because it then keeps them only in a buffer that the next failed
+/// connection empties.
 #[test]
 fn rsyslog_gets_no_complete_503() {
     use std::io::{Read as _, Write as _};

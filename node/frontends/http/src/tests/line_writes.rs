@@ -1,4 +1,4 @@
-//! Log lines by Loki's push, by OTLP/HTTP, and as JSON lines.
+//! Tests writing log lines through Loki's push API, through OTLP/HTTP, and as JSON lines.
 
 use flate2::Compression;
 use flate2::read::{DeflateEncoder, ZlibEncoder};
@@ -224,7 +224,7 @@ fn a_request_is_bounded_and_charged_as_unpacked_and_decoded() {
     );
     let reply = server.post(IMPORT, &[], &b"a\n".repeat(100));
     assert!(reply.status == 413 && reply.text().contains("send fewer lines"));
-    // There is room for the body, but not for its lines.
+    // The memory budget has room for the body, but not for its decoded lines.
     let budget = server.metrics.span_bytes_in_flight();
     let _most = budget
         .charge(budget.limit() - 3 * LOKI_JSON.len() as u64)
