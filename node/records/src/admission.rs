@@ -12,7 +12,8 @@ use quorate_runtime::{FairQueue, Permit};
 #[derive(Default)]
 struct State {
     permit: Option<Permit>,
-    /// The archive's queue and the tenant, as long as the read has no permit for the archive.
+    /// The archive's queue, and the tenant for which to acquire a permit from it. `None` once the read may access the
+    /// archive.
     gate: Option<(FairQueue, String)>,
     has_read_archive: bool,
     refused: Option<Need>,

@@ -16,8 +16,9 @@ use crate::spec::SignalSpec;
 /// By default, the records of all signals together may take the size of the disk divided by this number.
 const DISK_PER_RECORD_BYTE: u64 = 4;
 
-/// Returns the disk space that one group may use. It is the limit divided by the highest number of groups on any node,
-/// plus what the group may borrow. A signal without a limit of its own shares the default limit with all other signals.
+/// Returns the disk space that one group may use. This is the disk limit divided by the highest number of groups on any
+/// node, plus the space that the group may borrow (see `borrowed_bytes`). A signal without a limit of its own shares
+/// the default limit with all other signals.
 pub(crate) fn max_group_bytes(node: &Node) -> u64 {
     let config = &node.services.config;
     let of_disk = || {

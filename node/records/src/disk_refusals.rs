@@ -10,10 +10,10 @@ use quorate_runtime::off_worker;
 use crate::fills::{Fill, MIN_BLOCKS};
 use crate::node::Node;
 
-/// The minimum age for a record to be refused as too old. Younger records are accepted even if a flood of writes has
-/// displaced everything older from the group.
+/// The minimum age at which a record can be refused as too old. Younger records are accepted even if a flood of writes
+/// has displaced everything older from the group.
 const MIN_HISTORY_AGE_MS: i64 = 3_600_000;
-/// A tenant counts as small if the largest tenant has at least this many times as many bytes. Late records of a small
+/// A tenant counts as small if the largest tenant has at least this many times as many bytes. Old records of a small
 /// tenant are still accepted, because its senders would drop them after a refusal.
 const LARGEST_PER_SMALL_BYTE: u64 = 16;
 /// The size above which a part is unpacked off the async worker, because it would delay other tasks.
@@ -71,7 +71,8 @@ fn is_small_tenant(fill: &Fill, tenant: Option<&str>, unflushed_bytes: u64) -> b
     own_bytes <= largest_bytes / LARGEST_PER_SMALL_BYTE
 }
 
-/// Whether all records of `part` are older than the arrival time of the records that they would displace.
+/// Whether all records of `part` are too old to displace the records that the disk limit would delete next (see
+/// `is_too_old`).
 fn is_history(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> bool {
     let Some(oldest_ms) = fill.next_cut_arrival_ms.or_else(|| store.next_cut_arrival_ms()) else {
         return false;
@@ -83,7 +84,8 @@ fn is_history(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> bool {
     latest_ns.is_some_and(|latest_ns| is_too_old(latest_ns, oldest_ms, now_ms))
 }
 
-/// Whether a record with the timestamp `time_ns` is too old to displace the records that arrived at `arrival_ms`.
+/// Whether a record with the timestamp `time_ns` is too old to displace the records that arrived at `arrival_ms`. It is
+/// if its timestamp is before that arrival, and more than `MIN_HISTORY_AGE_MS` ago.
 fn is_too_old(time_ns: u64, arrival_ms: i64, now_ms: i64) -> bool {
     let before_ms = arrival_ms.min(now_ms.saturating_sub(MIN_HISTORY_AGE_MS));
     (time_ns / NANOS_PER_MILLI).cast_signed() < before_ms

@@ -1,5 +1,5 @@
-//! Erases deleted records from a node's Raft logs. They are erased from the blocks by compaction, and from the archive
-//! by backups.
+//! Erases deleted records from a node's Raft logs. The other copies are erased elsewhere: those in blocks by
+//! compaction, and those in the archive by backups.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -35,7 +35,7 @@ pub struct NodeLogs {
 
 /// Erases the log entries of deleted records once their deletion is flushed. Never returns.
 pub(crate) async fn run(node: &Node, NodeLogs { log, space }: NodeLogs) {
-    // For each replica, the index of the deletion after which the journal's segment was last closed.
+    // For each replica, the index of the last deletion for which the journal's segment has been closed.
     let mut closed_after: HashMap<ReplicaId, u64> = HashMap::new();
     loop {
         next_tick(CHECK_INTERVAL).await;

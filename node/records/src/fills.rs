@@ -9,7 +9,8 @@ use quorate_raft_log::GroupId;
 /// The minimum number of blocks in a full group, since the disk limit frees about one block at a time.
 pub(crate) const MIN_BLOCKS: u64 = 8;
 
-/// What writes need to know about a group that this node leads, as of the last check of its disk limit.
+/// The disk usage of a group that this node leads, as of the last check of its disk limit. It decides which writes are
+/// refused.
 pub(crate) struct Fill {
     pub(crate) max_bytes: u64,
     pub(crate) refused: BTreeSet<String>,

@@ -57,7 +57,8 @@ async fn renew_lease(node: &Node) {
     }
 }
 
-/// Returns the placement and the groups that are to be added to it, once all of those groups are in the view.
+/// Returns the placement and the groups that are to be added to it. Returns `None` if there is no readable placement,
+/// if no groups are to be added, or if some of them are not in the view yet.
 fn due(node: &Node, view: &View) -> Option<(Placement, Vec<GroupId>)> {
     let placement = Placement::read(node.spec, &view.documents).ok()??;
     let wanted = Placement::wanted_groups(node.spec, view);

@@ -174,7 +174,8 @@ pub fn store_of(replica: &Replica) -> Option<Arc<Store>> {
     replica.state::<OpenReplica>().map(|open| open.0.store.clone())
 }
 
-/// The bytes of the entries that a replica has applied since it last purged its log.
+/// Returns the bytes of the entries that a replica has applied since its last call of `ReplicaState::flush`, after
+/// which the log is purged.
 pub(crate) fn log_bytes(replica: &Replica) -> u64 {
     replica
         .state::<OpenReplica>()
@@ -187,7 +188,8 @@ impl ReplicaState for OpenReplica {
         self.0.log_bytes.store(0, Ordering::Relaxed);
         flush_blocking(move || {
             at_low_priority(|| store.flush()).map_err(io::Error::other)?;
-            // Return the durable position in any case, because earlier flushes may not have purged the log.
+            // Return the durable position even if this call flushed nothing, because the log may not have been purged
+            // after earlier flushes.
             Ok(store.durable().0.map(|position| position.index))
         })
     }

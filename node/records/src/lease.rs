@@ -1,8 +1,8 @@
 //! Prevents a node that doesn't know of added groups from writing and reading without those groups (TRC-7).
 //!
-//! A node relies on its copy of the placement for [`LEASE`] after the meta group has confirmed the copy. That period is
-//! the node's lease. Leases may still be running when groups are added, so the added groups take no writes until all
-//! such leases have ended.
+//! A node relies on its copy of the placement for the duration [`LEASE`] after the meta group has confirmed the copy.
+//! That period is the node's lease. Leases may still be running when groups are added, so the added groups take no
+//! writes until all such leases have ended.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};

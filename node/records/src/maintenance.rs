@@ -32,7 +32,8 @@ const COMPACTION_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BLOCK_BYTES: u64 = 256 << 20;
 /// A flush may use `1 / SPARE_PER_SORT_BYTE` of the unused memory budget to decode and sort records.
 const SPARE_PER_SORT_BYTE: u64 = 4;
-/// The minimum memory for sorting. With less, a flush would split runs too often.
+/// The minimum memory for sorting. With less, a flush would too often have to split a run, such as the spans of one
+/// trace.
 const MIN_SORT_BYTES: u64 = 4 << 20;
 
 /// Runs flushes, compactions, retention and erasure. Never returns, and runs no timer until the cluster stores records
@@ -65,8 +66,9 @@ impl Flushed {
     }
 }
 
-/// Returns how full a replica's head is at its first flush, as a fraction above 0 and at most 1. Each argument is an
-/// index and a count.
+/// Returns the size at which a replica's head is flushed for the first time, as a fraction of the normal size that is
+/// above 0 and at most 1. The arguments are the index of the group with the number of groups, and the index of the node
+/// with the number of nodes.
 ///
 /// Heads fill at the same pace, so staggering the first flush staggers all later ones. The groups of a node then flush
 /// in turn, and so do the replicas of a group.
@@ -128,8 +130,8 @@ async fn flush(node: &Node) {
             } else if (store.stats().plain_head_bytes >= max_bytes || store.awaits_flush())
                 && let Ok(_claim) = replica.claim_flush()
             {
-                // A flush for any reason other than the head's size empties all heads at once, so they are in phase
-                // again.
+                // A flush that is caused by a shortage of memory, or that the store asks for, empties all heads at
+                // once. They are then in phase, and have to be staggered again.
                 last.is_staggered = !memory.is_tight() && !store.awaits_flush();
                 // Flush without purging the log. Otherwise a follower that is away for a moment would need a snapshot.
                 let store = store.clone();

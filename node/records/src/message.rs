@@ -1,4 +1,5 @@
-//! What nodes ask each other about a record group. The variants are encoded by position, so they can only be appended to.
+//! The requests and responses about a record group that nodes exchange. The variants are encoded by position, so new
+//! ones must be added at the end.
 
 use std::marker::PhantomData;
 
@@ -17,7 +18,8 @@ pub(crate) enum Request<D = (), Q = ()> {
     Change(GroupChange<D>),
     /// A read, which any replica can serve.
     Read(Read<Q>),
-    /// Asks the leader to store the records that the group lacks. The response is their number. Needs format level 7.
+    /// Asks the leader to store the records that the group lacks. The response is the number of those records. Needs
+    /// format level 7.
     Restore(Restore),
     /// Asks any replica how many of a tenant's deletions it has not erased yet. Needs format level 7.
     PendingErasures(String),

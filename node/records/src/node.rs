@@ -74,7 +74,7 @@ impl Node {
         (self.spec.config)(&self.services.config)
     }
 
-    /// Returns the name of the records in messages.
+    /// Returns the word that messages use for the signal's records, such as `spans`.
     pub(crate) fn records(&self) -> &'static str {
         self.spec.signal.records
     }
@@ -89,7 +89,8 @@ impl Node {
         GroupClient::new(group, replicas, peers.clone(), view.clone())
     }
 
-    /// If a request failed because its group has no quorum, extends the error with advice on how to fix that.
+    /// If a request failed because its group has no quorum, returns the error with a message that says how to fix that.
+    /// Other errors are returned unchanged.
     pub(crate) fn explained(&self, group: GroupId, mut error: ApiError) -> ApiError {
         let view = self.services.view.get();
         let damage = view.and_then(|view| self.services.replicas.explain_lost_quorum(&view, group));
@@ -129,7 +130,8 @@ impl Node {
         }
     }
 
-    /// Waits until the view has every group that may take writes now. This seldom needs a message to the meta group.
+    /// Renews the node's lease if it has expired, so that the view has every group that may take writes now. Only a
+    /// renewal needs a request to the meta group.
     pub(crate) async fn hold_lease(&self, deadline: Instant) -> Result<(), ApiError> {
         if self.lease.holds(&self.services.gate) {
             return Ok(());

@@ -15,13 +15,13 @@ use crate::spec::SignalSpec;
 const MAGIC: &[u8; 4] = b"QSPG";
 /// The format that has only the number of groups.
 const VERSION_1: u8 = 1;
-/// The format that has the first number of groups, followed by the switches. It is written only if there is a switch.
+/// The format that has the initial number of groups, followed by the switches. It is written only if there is a switch.
 const VERSION_2: u8 = 2;
 
 const MINUTE_MS: u64 = 60_000;
 const MINUTE_NS: u64 = MINUTE_MS * 1_000_000;
-/// Added groups take writes from this many minutes before their switch. So the group of a record doesn't depend on when
-/// the record is sent, unless its timestamp is more than this many minutes in the future.
+/// Added groups start to take writes this many minutes before their switch. So the group of a record doesn't depend on
+/// when the record is sent, unless its timestamp is more than this many minutes in the future.
 pub(crate) const OPEN_MINUTES: u64 = 5;
 
 /// An increase in the number of groups: records with timestamps from `minute` on are spread over `count` groups.
@@ -105,7 +105,7 @@ impl Placement {
         }
     }
 
-    /// The number of groups that an administrator has set for a signal.
+    /// Returns the number of groups that an administrator has set for a signal, or `None` if it isn't set.
     pub(crate) fn set_count(spec: &SignalSpec, view: &View) -> Option<u32> {
         let kind = SettingKind::Groups(*spec.groups.start());
         let setting = SETTINGS.iter().find(|setting| setting.kind == kind)?;
@@ -126,8 +126,8 @@ impl Placement {
         spec.groups.clone().take(count as usize).collect()
     }
 
-    /// Returns the placement with a switch to `count` groups that is decided at `now_ms`. `count` must exceed the
-    /// current number of groups.
+    /// Returns the placement with an added switch to `count` groups. The switch takes effect at least
+    /// `GROUP_SWITCH_MINUTES` after `now_ms`. `count` must exceed the current number of groups.
     pub fn grown(mut self, count: u32, now_ms: i64) -> Placement {
         let minute = u64::try_from(now_ms).unwrap_or(0).div_ceil(MINUTE_MS) + GROUP_SWITCH_MINUTES;
         let minute = self
@@ -183,8 +183,9 @@ impl Placement {
         self.moves(tenant, key).map(|(_, group)| group)
     }
 
-    /// Returns each group of a key, with the minute from which that group takes the key's records. A switch moves keys
-    /// only to added groups, and only as many as are needed to give all groups equal shares.
+    /// Returns each group that has ever been assigned a key, with the minute from which that group takes the key's
+    /// records. A switch moves keys only to added groups, and moves only as many keys as are needed to give all groups
+    /// equal shares.
     fn moves(&self, tenant: &str, key: u128) -> impl Iterator<Item = (u64, GroupId)> {
         let seed = xxh3_64(tenant.as_bytes());
         let first_id = *self.spec.groups.start();

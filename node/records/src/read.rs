@@ -1,4 +1,5 @@
-//! Reads: one replica of each group responds, and the node that was asked merges the responses.
+//! Reads of records. One replica of each group responds, and the node that received the client's request merges the
+//! responses.
 
 use std::future::ready;
 use std::pin::pin;
@@ -29,13 +30,13 @@ use crate::signal::GroupSignal;
 
 /// If a replica gets no read index within this time, another replica is tried.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a linearizable read waits for a lagging replica to catch up, in the case that the replica's node has no
-/// room to store new entries.
+/// How long a linearizable read waits for a lagging replica to catch up if the replica's node has no room to store new
+/// entries.
 const EXHAUSTED_TIMEOUT: Duration = Duration::from_millis(50);
 /// A read stops after this share of its timeout, so that a search can still send what it has found.
 const SEARCH_SHARE: f64 = 0.8;
-/// A read that still waits for the archive after this share of its time fails, so that the client gets the reason and
-/// not a timeout.
+/// A read that still waits for the archive after this share of its timeout fails, so that the client gets an error that
+/// names the archive instead of a plain timeout.
 pub(crate) const ARCHIVE_SHARE: f64 = 0.9;
 /// A read that can do without the archive waits at most this long for it.
 const WANTED_ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -56,7 +57,8 @@ impl<Q> Attempt<Q> {
 
 pub(crate) struct Reads {
     node: Arc<Node>,
-    /// The queue of clients' requests to this node. A request waits here only because of `max_concurrent_queries`.
+    /// The queue of clients' requests to this node. A request waits here only if its tenant has reached the limit
+    /// `max_concurrent_queries`.
     requests: FairQueue,
     /// The reads of this node's replicas. They have permits of their own, so that searches don't delay PromQL.
     replica_reads: FairQueue,
@@ -369,8 +371,8 @@ pub fn mismatch() -> ApiError {
     )
 }
 
-/// Returns the length of the part of a window that lies in the past. A search without an end asks for everything until
-/// now.
+/// Returns the length of the part of a window that lies in the past. The future is left out, because a search without
+/// an end has an unbounded window, but can only find what exists until now.
 pub fn past_ms(window: Window) -> i64 {
     let [start_ms, end_ms] = [window.start_ns, window.end_ns].map(|ns| (ns / 1_000_000) as i64);
     end_ms.min(SystemClock.now_ms()) - start_ms
@@ -394,7 +396,8 @@ pub fn read_error(signal: &Signal, error: &StoreError) -> ApiError {
     ApiError::new(code, error.to_string())
 }
 
-/// Returns the error for a request whose wait for the archive has exceeded the configuration key named by `timeout`.
+/// Returns the error for a request that has timed out while it waited for the archive. `timeout` is the name of the
+/// configuration key that sets the timeout.
 pub(crate) fn archive_hangs(node: &Node, timeout: &str) -> ApiError {
     let urls = node.services.config.archive_urls();
     let store = urls.first().map_or("none".into(), ToString::to_string);

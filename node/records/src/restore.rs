@@ -49,7 +49,7 @@ impl Restorer {
         })
     }
 
-    /// Stores the missing records, and returns their number once they are committed.
+    /// Stores the missing records, and returns their number once they are committed. A dry run only counts them.
     pub(crate) async fn restore<S: GroupSignal>(
         &self,
         writer: &Writer,
@@ -117,8 +117,8 @@ impl Restorer {
         let node = &writer.node;
         let purpose = restore.purpose;
         if let Some(store) = store_of(&replica).filter(|store| store.uses_archive()) {
-            // Fill the archive's cache before taking the lock. If the object store hung while the lock is held, it
-            // would also block the tenant's recent records.
+            // Fill the archive's cache before taking the lock. If the object store hung while the lock was held, writes
+            // of the tenant's recent records would be blocked too.
             let Restore { tenant, records, .. } = restore.clone();
             let read = blocking(move || {
                 if store.archive_may_have(&tenant, &records.0)? {

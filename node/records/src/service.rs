@@ -88,9 +88,9 @@ impl<S: GroupSignal> RecordGroups<S> {
         self.node.placement_beyond(count).await
     }
 
-    /// Stores records, which take `memory_bytes`, and returns when all are committed. The first write creates the
-    /// groups. A repeated request is stored once if it has the same `fingerprint`. The fingerprint doesn't matter for a
-    /// signal whose reads show equal records only once (`hides_copies`).
+    /// Stores records, and returns when all are committed. `memory_bytes` is their size in memory. The first write
+    /// creates the groups. A repeated request is stored only once if it has the same `fingerprint`. The fingerprint
+    /// doesn't matter for a signal whose reads show equal records only once (`hides_copies`).
     pub async fn store(
         &self,
         caller: &Caller,
@@ -148,8 +148,8 @@ impl<S: GroupSignal> RecordGroups<S> {
         let Some(placement) = self.reads.placement(true, caller.deadline).await? else {
             return Ok(());
         };
-        // Check the deletion here too, because a leader of an earlier release could misinterpret a new kind of
-        // deletion.
+        // Validate the deletion here, and not only at the leaders, because a leader of an earlier release could
+        // misinterpret a new kind of deletion.
         S::condition(&deletion, self.node.services.view.known()?.level)?;
         let delete = |group| {
             let tenant = caller.tenant.to_string();

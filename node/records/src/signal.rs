@@ -60,7 +60,7 @@ pub trait GroupSignal: 'static {
     /// The records as the rows of a table.
     fn table(records: &[&Self::Record]) -> TableBuilder;
 
-    /// Returns the kind of a read. Reads that take about equally long have the same kind.
+    /// Returns the kind of a read, for the router. Reads that take about equally long should have the same kind.
     fn read_kind(query: &Self::Query) -> ReadKind;
 
     /// Whether the query evaluates a rule. Such a read doesn't queue behind the reads of clients, because the ruler

@@ -1,4 +1,4 @@
-//! What a signal declares in order to get record groups.
+//! The properties and settings that a signal must provide to be stored in record groups.
 
 use std::ops::RangeInclusive;
 
@@ -24,7 +24,7 @@ pub struct SignalSpec {
     pub retention: &'static Limit,
     /// The limit that says when records move to the archive. With `None`, they never do.
     pub local_retention: Option<&'static Limit>,
-    /// How many [units](crate::GroupSignal::rate_units) a node accepts from a tenant in a second.
+    /// The limit on the [units](crate::GroupSignal::rate_units) per second that a node accepts from a tenant.
     pub rate: &'static Limit,
     /// The configuration key of [`SignalConfig::max_disk_bytes`], for messages.
     pub disk_key: &'static str,
@@ -38,7 +38,8 @@ pub struct SignalConfig {
     pub groups: u32,
     /// The disk space for the signal's replicas. With 0, the signal shares a part of the disk with the other signals.
     pub max_disk_bytes: u64,
-    /// The queue of the requests of clients. The tenants' own limits are added to it.
+    /// The queue of the requests of clients. Each tenant's own limit on concurrent requests applies in addition to
+    /// these options.
     pub requests: QueueOptions,
     /// The queue of the reads of the node's replicas.
     pub replica_reads: QueueOptions,

@@ -11,8 +11,9 @@ use tokio::sync::watch;
 /// resend has to wait for that part before it looks for missing records.
 #[derive(Default)]
 pub(crate) struct Submitted {
-    /// The generations of each group, oldest first. Each call of `ended` begins a new generation. Each part holds a
-    /// receiver of the generation that was the newest when the part was submitted.
+    /// The generations of each group, oldest first. A generation is the set of parts that were submitted between two
+    /// calls of `ended`. Each of these parts holds a receiver of the generation's channel, so the channel closes when
+    /// all of them are dropped.
     generations: Mutex<HashMap<GroupId, Vec<watch::Sender<()>>>>,
 }
 

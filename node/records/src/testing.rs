@@ -56,14 +56,14 @@ impl Clock for FixedClock {
     }
 }
 
-/// Returns a gate that stamps `now_ms`.
+/// Returns a gate whose timestamps are always `now_ms`.
 pub(crate) fn gate_at(now_ms: i64) -> Gate {
     let gate = Gate::new(Arc::new(FixedClock(now_ms)));
     gate.assume_clocks_agree();
     gate
 }
 
-/// Returns a gate that stamps nothing, because its clock was never compared with those of other nodes.
+/// Returns a gate that refuses to give timestamps, because its clock was never compared with those of other nodes.
 pub(crate) fn distrusted_gate() -> Gate {
     Gate::new(Arc::new(FixedClock(0)))
 }

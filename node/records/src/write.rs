@@ -24,8 +24,8 @@ use crate::placement::Placement;
 use crate::signal::{GroupSignal, Message, split};
 use crate::submitted::Submitted;
 
-/// The memory size from which a request's records are encoded off the async worker, because encoding them would delay
-/// samples.
+/// A request whose records take at least this much memory is encoded off the async worker, because the encoding would
+/// delay writes of samples.
 pub(crate) const LONG_REQUEST_BYTES: usize = 192 << 10;
 /// The maximum number of parts of one request that are in flight at a time.
 pub(crate) const PARTS_IN_FLIGHT: usize = 6;
@@ -35,22 +35,22 @@ const ASSURED_DELETIONS: usize = 10;
 /// Writes are refused while a head is larger than `1 + MAX_EXTRA_HEADS` times its flush size, because the disk isn't
 /// keeping up.
 const MAX_EXTRA_HEADS: u64 = 3;
-/// Caps the excess that `MAX_EXTRA_HEADS` allows, in bytes. More would only take memory: at the highest rates, a group
-/// receives this much within seconds.
+/// The maximum number of bytes by which a head may exceed its flush size, whatever `MAX_EXTRA_HEADS` allows. A higher
+/// limit would only cost memory, because at the highest rates a group receives this much within seconds.
 const MAX_EXTRA_BYTES: u64 = 16 << 20;
 /// A tenant counts as small if its data in the head is less than the maximum head size divided by this number. A small
 /// tenant's writes may exceed that maximum by half, so that another tenant's flood doesn't lock it out.
 const HEAD_PER_SMALL_TENANT: u64 = 8;
 /// The number of retries after which a request to the leader gives up, if the local replica has lost its quorum.
 const LOST_TRIES: u32 = 3;
-/// The Raft entries of records are smaller than those of samples, and fewer are in flight, because records share the
-/// journal with samples.
+/// The size limit of a Raft entry of records. It and `ENTRIES_IN_FLIGHT` are lower than for samples, because records
+/// share the journal with samples.
 const ENTRY_BYTES: usize = 512 << 10;
 const ENTRIES_IN_FLIGHT: usize = 2;
 const QUEUED_PARTS: usize = 256;
 
-/// Returns the salt of the part at index `index` of a request. Equal parts with the same salt are stored once. Records
-/// with ids need no salt.
+/// Returns the salt of the part at index `index` of a request. Parts that are equal and have the same salt are stored
+/// only once. A signal whose reads show equal records only once (`hides_copies`) needs no salt, and gets 0.
 fn salt<S: GroupSignal>(fingerprint: u64, index: u64) -> u64 {
     if S::SPEC.signal.hides_copies || mutant!("line_salt_ignored") {
         return 0;
@@ -81,7 +81,8 @@ impl Writer {
         }
     }
 
-    /// Returns when all parts are committed (TRC-1). The records take `memory_bytes`.
+    /// Stores records, and returns when all parts are committed (TRC-1). `memory_bytes` is the size of the records in
+    /// memory.
     pub(crate) async fn store<S: GroupSignal>(
         &self,
         caller: &Caller,

@@ -34,8 +34,8 @@ pub struct LineSearch {
 /// One page of lines.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LinePage {
-    /// The lines, in the order of the search. Lines with the same stream and time are in the order of their arrival, or
-    /// in the reverse order.
+    /// The lines, in the order of the search. Lines with the same stream and time are in the order of their arrival,
+    /// which is reversed in a backward search.
     pub entries: Vec<Entry>,
     /// The cursor of the next page, if more lines may follow. A page that has a cursor and fewer entries than the limit
     /// has reached [`MAX_PAGE_BYTES`]. The cursor is safe in a URL.
@@ -50,7 +50,7 @@ pub struct LinePage {
 /// The lines that have arrived after a position.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Arrived {
-    /// The lines, by time.
+    /// The lines, sorted by time.
     pub entries: Vec<Entry>,
     /// The position after `entries`, from which the next call continues.
     pub position: String,
@@ -63,15 +63,15 @@ pub struct Arrived {
 pub struct Scanned {
     /// The number of lines.
     pub lines: u64,
-    /// The bytes of their texts, if these were read.
+    /// The total size of the lines' texts in bytes. Texts that were not read don't count.
     pub bytes: u64,
 }
 
 /// Selects the lines that a list is made from, or that are deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LineSelection {
-    /// A selector, with filters on the text and on structured metadata. For a list it may be `{}`, which matches all
-    /// lines.
+    /// A selector, with filters on the text and on structured metadata. When it selects lines for a list, it may be
+    /// `{}`, which matches all lines.
     pub query: String,
     /// The time range of the lines.
     pub window: Window,
@@ -99,7 +99,7 @@ pub struct PendingErasure {
 
 /// Stores and finds the lines of the caller's tenant. Invalid LogQL is [`ErrorCode::BadData`], with its line and column.
 pub trait LineApi: Send + Sync {
-    /// The limits that a tenant's requests are decoded under.
+    /// Returns the limits that apply when a tenant's requests are decoded.
     fn limits(&self, _tenant: &str) -> LineLimits {
         LineLimits::DEFAULT
     }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::reply::{Listed, Reply, Restored};
 
-/// The maximum number of spans that are returned for one trace, not counting spans with the status error.
+/// The maximum number of spans that are returned for one trace, not counting spans whose status is `error`.
 pub const MAX_SPANS_OF_TRACE: usize = 10_000;
 /// The maximum number of traces that a search returns.
 pub const MAX_TRACES: usize = 2_000;
@@ -45,7 +45,8 @@ impl Trace {
 
 /// The start, id and kind of a span, by which the spans of a trace are ordered.
 pub type SpanPosition = (u64, SpanId, Kind);
-/// The [time](quorate_traceql::Found::time_ns) and id of a trace. A search returns traces by descending position.
+/// The [time](quorate_traceql::Found::time_ns) and id of a trace. A search returns traces in descending order of this
+/// pair.
 pub type SearchPosition = (u64, TraceId);
 
 /// Which spans a list is made from.
@@ -68,7 +69,7 @@ pub enum Deletion {
 
 /// Stores and finds the spans of the caller's tenant. Invalid TraceQL is [`ErrorCode::BadData`], with its line and column.
 pub trait TraceApi: Send + Sync {
-    /// The limits that a tenant's requests are decoded under.
+    /// Returns the limits that apply when a tenant's requests are decoded.
     fn limits(&self, tenant: &str) -> SpanLimits;
 
     /// Stores spans, and counts the request under `protocol`. Returns when a majority has synced all spans. After an
@@ -129,7 +130,7 @@ pub trait TraceApi: Send + Sync {
     }
 
     /// Returns the trace of each id, up to a few MiB in total. This is faster than one call of [`TraceApi::trace`] per
-    /// id. Use that method for the traces that are `None` here.
+    /// id. An item is `None` if the trace was not read; call `trace` for it.
     fn small_traces<'a>(
         &'a self,
         _: &'a Caller,

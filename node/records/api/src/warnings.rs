@@ -1,4 +1,4 @@
-//! Says in words what a read of traces has left out.
+//! The warnings that say what a read of traces has left out.
 
 use quorate_traceql::{MAX_RESULT_BYTES, SearchResult};
 

@@ -11,7 +11,8 @@ use quorate_records_api::{LineSelection, Listed, MAX_LISTED, Scanned, query_erro
 
 use crate::message::{Aggregated, Paged, ReadQuery, Response};
 
-/// The query memory that a read needs per byte of its result, since it also holds row groups and encodes its response.
+/// The query memory that a read needs per byte of its result. It is more than 1, because the read also holds row groups
+/// and encodes its response.
 const QUERY_BYTES_PER_RESULT_BYTE: u64 = 4;
 
 fn failed(error: StoreError) -> ApiError {

@@ -1,4 +1,5 @@
-//! What nodes ask each other about lines. The variants are encoded by position, so they can only be appended to.
+//! The requests and responses about lines that nodes exchange. The variants are encoded by position, so new ones must
+//! be added at the end.
 
 use quorate_attribute::Text;
 use quorate_line::Label;

@@ -34,7 +34,7 @@ use crate::metrics::LineMetrics;
 use crate::signal::LineSignal;
 use crate::token::Token as _;
 
-/// The maximum number of lines, and of their bytes, that one call of `follow` returns.
+/// The maximum number of lines, and their maximum total size in bytes, that one call of `follow` returns.
 const FOLLOWED: (usize, usize) = (5_000, 4 << 20);
 
 /// The lines of the cluster, as one node serves them.
@@ -176,8 +176,8 @@ fn total(each: impl Iterator<Item = Scanned>) -> Scanned {
 }
 
 /// Encodes the position after the lines that the groups have returned. A `Tail` says how far the client has read one
-/// group. For a group that this node doesn't know yet, the tail from `before` is kept, because the client would
-/// otherwise start that group from its beginning again.
+/// group. `before` is the position that the client sent. Its tails for groups that this node doesn't know yet are kept,
+/// because the client would otherwise read those groups from their beginning again.
 fn position(groups: &[Paged], before: &[Tail]) -> String {
     let unknown = before.iter().skip(groups.len()).copied();
     Vec::from_iter(groups.iter().map(|group| group.tail).chain(unknown)).to_text()
@@ -205,7 +205,8 @@ impl LineApi for Logs {
         Box::pin(async move {
             let cleaned = self.cleaned(caller, request)?;
             let request = cleaned.as_ref().unwrap_or(request);
-            // Without a fingerprint, only this node's own retries are recognized as duplicates.
+            // A request without a fingerprint gets a random one. Then only this node's own retries are recognized as
+            // duplicates, and the client's are not.
             let fingerprint = request.fingerprint.filter(|_| !mutant!("line_resend_doubled"));
             let fingerprint = fingerprint.unwrap_or_else(rand::random);
             if request.only_missing {
@@ -367,7 +368,8 @@ impl LineApi for Logs {
                     abort: &|| (Instant::now() >= deadline).then_some(Abort::Timeout),
                     ..EvalOptions::default()
                 };
-                // The series that are built from the partial results take about as much memory again.
+                // Reserve twice the memory, because the series that are built from the partial results are about as
+                // large as those results.
                 lease.grow_to(2 * held_bytes as u64)?;
                 Ok((
                     plan.evaluate(partials, &options, &PromQlEngine(Some(lease)))

@@ -48,8 +48,8 @@ pub(crate) fn filter_of(selection: &Selection) -> Result<Filter, ApiError> {
     }
 }
 
-/// Executes a read. A trace is truncated to fit into `query_bytes`, the memory of one query. Otherwise a very large
-/// trace would make every search fail that comes across it.
+/// Executes a read. A trace is truncated to fit into `query_bytes`, the memory of one query. Otherwise every search
+/// that came across a very large trace would fail.
 pub(crate) fn execute(
     reader: quorate_records::Reader,
     query: &ReadQuery,
@@ -126,8 +126,8 @@ fn encode(spans: &[Span]) -> Blob {
     Blob(encode_spans(&spans.iter().collect::<Vec<_>>()).into())
 }
 
-/// Reads traces until a trace doesn't fit into `left_bytes`. All traces are read with the same reader, so that a row
-/// group that holds several of them is decoded only once.
+/// Reads traces in order, and stops at the first one that doesn't fit into `left_bytes` or has too many spans. All
+/// traces are read with the same reader, so that a row group that holds several of them is decoded only once.
 fn small_traces(
     reader: &Reader,
     ids: &[TraceId],

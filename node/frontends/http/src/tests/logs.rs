@@ -107,7 +107,8 @@ impl Logs {
         )
     }
 
-    /// A successful response, which has the shape that the reference documents.
+    /// Sends a GET request, and returns the JSON of the response. Asserts that it succeeds, and has the shape that the
+    /// API reference documents.
     fn json_with(&self, route: &str, params: Pairs<'_>, headers: Pairs<'_>) -> Value {
         let reply = self.get(route, params, headers);
         assert_eq!(

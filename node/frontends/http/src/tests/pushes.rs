@@ -1,4 +1,4 @@
-//! Checks the responses that agents get, against how the agents react to them.
+//! Checks that the responses to writes make each protocol's agents react correctly, for example by retrying.
 
 use flate2::Compression;
 use flate2::read::{GzEncoder, ZlibEncoder};
@@ -19,7 +19,7 @@ struct Sender {
 }
 
 const fn plain(path: &'static str, body: &'static str) -> Sender {
-    // Fluentd is the strictest.
+    // Of the agents, Fluentd retries after the fewest statuses, so these are its statuses.
     Sender {
         path,
         body,
@@ -33,7 +33,7 @@ const SENDERS: &[Sender] = &[
     Sender {
         path: "/v1/metrics",
         body: r#"{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"a","gauge":{"dataPoints":[{"timeUnixNano":1,"asInt":7}]}}]}]}]}"#,
-        // The specification also retries after 429, but the SDK for Python doesn't.
+        // The OTLP specification also asks for a retry after 429, but the SDK for Python doesn't retry then.
         resends_after: &[502, 503, 504],
         stored: 200,
         partly: (200, r#""rejectedDataPoints":"1""#),

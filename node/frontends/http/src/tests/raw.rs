@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Sends raw bytes after which the server closes the connection, and returns all responses.
+/// Sends raw bytes, reads until the server closes the connection, and returns all responses.
 fn answers(server: &Server, sent: &[u8]) -> String {
     let mut stream = server.raw("");
     stream.write_all(sent).unwrap();

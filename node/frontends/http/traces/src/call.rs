@@ -48,7 +48,7 @@ pub(super) struct Fetched {
     pub(super) charge: ResponseCharge,
 }
 
-/// Reads the request, runs `run` within its deadline, and writes the result.
+/// Parses the request, calls `run` within the request's deadline, and converts the result to a response.
 pub(super) async fn respond<R: Future<Output = Result<Success, ApiError>>>(
     app: &App,
     request: Request,
@@ -77,8 +77,8 @@ pub(super) async fn respond<R: Future<Output = Result<Success, ApiError>>>(
 }
 
 impl Call {
-    /// Returns the warnings to put in a response body of Tempo's API. Only the web UI gets any, because Grafana refuses
-    /// a field that Tempo lacks.
+    /// Returns the warnings to put in a response body of Tempo's API. Only the web UI gets them there, because Grafana
+    /// refuses a response with a field that Tempo doesn't have.
     pub(super) fn tempo_body_warnings<'a>(&self, warnings: &'a [String]) -> &'a [String] {
         if self.is_of_web_ui { warnings } else { &[] }
     }
@@ -110,7 +110,8 @@ impl Call {
         Ok((trace, charge))
     }
 
-    /// Reads these traces in their order, as far as they fit into one response.
+    /// Reads these traces in the given order. Stops with a warning at the trace that exceeds `MAX_FETCHED_BYTES`, but
+    /// always includes the first trace that is found.
     pub(super) async fn traces(&self, ids: Vec<TraceId>) -> Result<Fetched, ApiError> {
         let mut fetched = Fetched {
             traces: Vec::new(),
@@ -162,7 +163,7 @@ impl Call {
         self.apis.traces.search(&self.caller, search, self.read).await
     }
 
-    /// The JSON of a large response, which is charged to the tenant until it is sent.
+    /// Encodes a large response as JSON. Its memory is charged to the tenant until it is sent.
     pub(super) fn charged_json(&self, body: &impl serde::Serialize) -> Result<Success, ApiError> {
         Success::charged_json(body, self.budget.charge(&self.caller.tenant, 0)?)
     }
@@ -185,7 +186,7 @@ impl Call {
         Ok(fetched)
     }
 
-    /// The names of all services.
+    /// Returns the names of all services, and a warning if the list is incomplete.
     pub(super) async fn services(&self) -> Result<(Vec<String>, Option<String>), ApiError> {
         let all = Selection {
             window: Window::ALL,
@@ -199,8 +200,8 @@ impl Call {
         Ok((names, list_warning(&listed)))
     }
 
-    /// Returns the operations of a service. `kind` is the name of the request parameter that may restrict them to one
-    /// span kind.
+    /// Returns the operations of a service, and a warning if the list is incomplete. `kind` is the name of the request
+    /// parameter that may restrict the operations to one span kind.
     pub(super) async fn operations(
         &self,
         service: &str,

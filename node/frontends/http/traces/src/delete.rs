@@ -30,8 +30,8 @@ pub(crate) async fn delete(State(app): State<App>, request: Request) -> Response
 }
 
 fn read_deletion(params: &Params) -> Result<Deletion, ApiError> {
-    // Refuse a condition that is empty, as from an unset variable in a script, or that would be ignored. Otherwise more
-    // would be deleted than was meant.
+    // Refuse a condition that is empty (as from an unset variable in a script), that is repeated, or that would be
+    // ignored because `trace_id` is set. Otherwise more would be deleted than was meant.
     for name in ["query", "start", "end"] {
         match params.all(name).as_slice() {
             [] => {}

@@ -201,8 +201,8 @@ pub(crate) async fn dependencies(State(app): State<App>, request: Request) -> Re
 }
 
 /// Returns the query that counts the requests between each pair of services. `increase` extrapolates, and can double
-/// the count of a new series, so it is used only for series with a reset. The range is extended to include the previous
-/// sample, which is the baseline for the first one.
+/// the count of a new series, so it is used only for series with a counter reset. The range is extended by one
+/// interval, so that it includes the last sample before the lookback period as the baseline.
 fn requests_query(lookback_ms: i64) -> String {
     let range = format!("{REQUESTS}[{}ms]", lookback_ms + REQUESTS_INTERVAL_MS);
     format!(

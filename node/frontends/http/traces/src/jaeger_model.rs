@@ -152,7 +152,7 @@ fn span(span: &Span, process: usize, warnings: Option<Vec<String>>) -> String {
     json_text(&span)
 }
 
-/// The fields of a span that Jaeger's spans lack, as attributes.
+/// Converts the fields of an OTLP span that have no counterpart in Jaeger's spans to attributes.
 fn fields(span: &Span) -> Vec<Attribute> {
     let kind = if span.kind == Kind::Unspecified {
         ""

@@ -71,7 +71,7 @@ pub(crate) async fn operations(State(app): State<App>, request: Request) -> Resp
     respond(&app, request, Protocol::JaegerV3, async |call: Call| {
         let kind = spelling(&call.params, &["spanKind", "span_kind"]);
         let (operations, warning) = call.operations(required(&call.params, "service")?, kind).await?;
-        // This API requires a kind.
+        // This API requires a kind, so an unspecified kind is reported as `internal`.
         let operations = operations.iter().map(|(name, kind)| match kind {
             Kind::Unspecified => (&**name, Kind::Internal),
             kind => (&**name, *kind),

@@ -94,7 +94,8 @@ pub(super) fn durations(
     }
 }
 
-/// How many traces are wanted. 0 stands for the default.
+/// Returns the maximum number of traces that the parameter `name` asks for, or `default` if it is missing or 0. Fails
+/// above `MAX_TRACES`.
 pub(super) fn trace_limit(params: &Params, name: &str, default: usize) -> Result<usize, ApiError> {
     match params.count(name)? {
         None | Some(0) => Ok(default),
@@ -111,12 +112,12 @@ pub(super) fn trace_id(name: &str, text: &str) -> Result<TraceId, ApiError> {
         .map_err(|error: IdError| invalid(name, &error.to_string()))
 }
 
-/// All values of a parameter that repeats.
+/// Parses all values of a repeated parameter as trace ids.
 pub(super) fn trace_ids(params: &Params, name: &str) -> Result<Vec<TraceId>, ApiError> {
     params.all(name).iter().map(|text| trace_id(name, text)).collect()
 }
 
-/// The attributes in the JSON objects of a parameter.
+/// Parses each value of a parameter as a JSON object of attributes, and returns all their keys and values.
 pub(super) fn json_tags(params: &Params, name: &str) -> Result<Vec<(String, String)>, ApiError> {
     let mut tags = Vec::new();
     for text in params.all(name).iter().filter(|text| !text.is_empty()) {

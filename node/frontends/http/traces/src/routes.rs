@@ -100,7 +100,7 @@ const FOUND: Schema = Named(
     ]),
 );
 
-/// The response of Tempo's searches, with its list under `$name`.
+/// The schema of a response of Tempo's searches, with its list in the field `$name`.
 macro_rules! tempo_list {
     ($name:literal, $item:expr) => {
         Json(const { Object(&[($name, Array(&$item)), ("metrics", Map(&Integer))]) })

@@ -53,8 +53,8 @@ fn condition(key: &str, value: &str) -> Result<String, String> {
         }
         "kind" if Kind::from_name(value).is_some() => format!("kind = {value}"),
         _ => {
-            // A tag has no type, so a value that can be parsed as a number or a boolean also matches that number or
-            // boolean.
+            // A tag has no type, so a value that is a boolean, or a number in its canonical spelling, also matches that
+            // boolean or number.
             let spells = |shown: Option<String>| shown.is_some_and(|shown| shown == value);
             // Leave out `i64::MIN`, because TraceQL has no literal for it.
             let integer = value.parse::<i64>().ok().filter(|number| *number != i64::MIN);

@@ -36,7 +36,8 @@ const VERSION: &str = "2.8.0";
 const DEFAULT_TRACES: usize = 20;
 const DEFAULT_SPANS_PER_SET: usize = 3;
 const MAX_SPANS_PER_SET: usize = 100;
-/// Encoding more spans than this takes too long for a thread that serves connections.
+/// A trace with more spans than this is encoded through `off_worker`, because it would block a thread that serves
+/// connections for too long.
 const MANY_SPANS: usize = 500;
 
 /// The fields of `tempopb.TraceByIDResponse`. `tempopb.Trace` is encoded like OTLP's request.

@@ -20,7 +20,8 @@ use super::tempo_series;
 const DEFAULT_RANGE_NS: u64 = 3_600_000_000_000;
 /// An integer with up to this many digits is read as seconds. As in Tempo, a longer one is read as nanoseconds.
 const DIGITS_OF_SECONDS: usize = 10;
-/// Encoding more samples than this takes too long for a thread that serves connections.
+/// A result with more samples than this is encoded through `off_worker`, because it would block a thread that serves
+/// connections for too long.
 const MANY_SAMPLES: usize = 5_000;
 
 pub(crate) async fn range(State(app): State<App>, request: Request) -> Response {

@@ -11,7 +11,8 @@ use super::tempo_series::TempoLabel;
 /// Tempo's name for the service of a trace without a root.
 const NO_ROOT: &str = "<root span not yet received>";
 
-/// How much a search has read. Tempo's clients recognize an incomplete search by the counts of its jobs.
+/// How much a search has read. Tempo's clients regard a search as incomplete if `completed_jobs` is less than
+/// `total_jobs`.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct SearchMetrics {
@@ -42,7 +43,7 @@ pub(super) struct TempoTrace<'a> {
     start_time_unix_nano: String,
     duration_ms: u32,
     service_stats: BTreeMap<&'a str, ServiceStats>,
-    /// The first of `span_sets`. The field is deprecated, but older clients read no other.
+    /// The first of `span_sets`. The field is deprecated, but older clients read only this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     span_set: Option<TempoSpanSet<'a>>,
     span_sets: Vec<TempoSpanSet<'a>>,

@@ -80,8 +80,9 @@ impl<'a> Listing<'a> {
         })
     }
 
-    /// Lists items for an unfinished query, which an editor sends while the user is typing. As in Tempo, the query's
-    /// complete conditions still apply. If the query is invalid even without its unfinished conditions, it is ignored.
+    /// Lists items with `ask`. The query may be unfinished, because an editor sends it while the user is typing. If the
+    /// query is refused, it is tried without its unfinished comparisons, so that its complete conditions still apply,
+    /// as in Tempo. If it is still invalid, it is ignored. Both fallbacks add a warning.
     async fn list<T>(&mut self, ask: impl Fn(Selection) -> Reply<'a, Listed<T>>) -> Result<Vec<T>, ApiError> {
         let mut listed = ask(self.spans.clone()).await;
         if let Some(query) = self.spans.query.clone()
@@ -156,7 +157,7 @@ impl<'a> Listing<'a> {
     }
 
     async fn values(&mut self, fields: &[Field]) -> Result<Vec<Value>, ApiError> {
-        // A computed intrinsic has no stored values.
+        // An intrinsic that is computed at query time maps to no stored field, so it has no values to list.
         if fields.is_empty() {
             return Ok(Vec::new());
         }

@@ -34,7 +34,7 @@ fn lines_are_grouped_by_their_labels_or_by_their_stream() {
         logs.json_with("query_range", &params, &[CATEGORIZE])["data"]["result"],
         json!([{"stream": {"service_name": "shop"}, "values": [["3", "three", {}], ["2", "\"<two>\"\n", categories], ["1", "one", {}]]}])
     );
-    // Grafana reads the fields in their order.
+    // Check the order of the fields too, because Grafana depends on it.
     let start = r#"{"status":"success","data":{"resultType":"streams","encodingFlags":["categorize-labels"],"result":"#;
     assert!(
         logs.get("query_range", &params, &[CATEGORIZE])
@@ -175,7 +175,7 @@ fn too_many_bytes_of_lines_are_refused_with_their_limit() {
 
 #[test]
 fn what_one_tenant_is_sent_leaves_room_for_another() {
-    // A tenant has 8 MiB.
+    // With this memory budget, the responses to one tenant may take 8 MiB.
     let text = format!("a={}", "x".repeat(3 << 20));
     let entries = vec![entry(SECOND_NS, "shop", &text)];
     let logs = serve_lines(FakeLines::default(), entries, |config| {
@@ -188,7 +188,8 @@ fn what_one_tenant_is_sent_leaves_room_for_another() {
     };
     let unread = || logs.server.app.metrics.responses().charge("a", 4 << 20).unwrap();
     let first = unread();
-    // The request of tenant `a` doesn't fit, because the extracted field takes as much memory again as its line.
+    // The response for tenant `a` doesn't fit, because the line and the field that is extracted from it take 3 MiB
+    // each.
     assert_eq!(
         [status("detected_fields", "a"), status("detected_fields", "b")],
         [503, 200]

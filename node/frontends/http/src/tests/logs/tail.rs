@@ -48,7 +48,7 @@ impl Tail {
         serde_json::from_str(self.read().to_text().unwrap()).unwrap()
     }
 
-    /// Reads messages until they have had `lines` lines in total, and returns the texts of those lines.
+    /// Reads messages until at least `lines` lines have arrived, and returns the texts of all lines, joined by spaces.
     fn texts(&mut self, lines: usize) -> String {
         let mut all = Vec::new();
         while all.len() < lines {
@@ -57,7 +57,8 @@ impl Tail {
         all.join(" ")
     }
 
-    /// As in a browser, a connection that ends without a close frame has the code 1006.
+    /// Waits for the connection to close, and returns the close code and the reason. As in a browser, the code is 1006
+    /// if there was no close frame.
     fn closed(mut self) -> (u16, String) {
         match std::iter::repeat_with(|| self.0.read())
             .find(|read| !matches!(read, Ok(Message::Ping(_))))
