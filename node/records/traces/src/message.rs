@@ -1,4 +1,5 @@
-//! The reads of a span group. The variants are encoded by position, so they can only be appended to.
+//! The requests and responses of reads of a span group. The variants are encoded by position, so new ones must be added
+//! at the end.
 
 use quorate_attribute::{Text, Value, Window};
 use quorate_cluster::table::Blob;
@@ -43,7 +44,8 @@ pub(crate) enum Response {
     TracePage(Blob, bool),
     /// A result and its [`SearchResult::outside_reach_ns`].
     SearchWithReach(SearchResult, Option<u64>),
-    /// Like `Trace`, if the archive may have further spans and was not searched. From format level 7 on.
+    /// Like `Trace`, but says that the archive was not searched and may have further spans. Sent from format level 7
+    /// on.
     LocalTrace {
         spans: Blob,
         omitted: u64,

@@ -58,8 +58,8 @@ impl Node {
         responses.into_iter().map(part).collect()
     }
 
-    /// Returns the encoded parts of each trace, within [`SMALL_TRACES_BYTES`] in total. A trace is left out unless all
-    /// of its parts fit.
+    /// Returns the encoded parts of each trace, one from each group that may have its spans, within
+    /// [`SMALL_TRACES_BYTES`] in total. A trace is left out unless all of its parts fit.
     pub(crate) async fn small_parts(
         &self,
         caller: &Caller,
@@ -88,7 +88,8 @@ impl Node {
         Ok(parts)
     }
 
-    /// The responses of the groups that the request concerns.
+    /// Checks a query against the tenant's limits on the range and the step, sends it to the groups that it concerns,
+    /// and returns their responses.
     pub(crate) async fn read_groups(
         &self,
         caller: &Caller,

@@ -61,7 +61,8 @@ impl Traces {
         span_metrics::run(self.node.clone()).boxed()
     }
 
-    /// Sends a query for a page. Fails if the format level allows nodes that don't know such queries.
+    /// Sends a query for a page. Fails if the cluster's format level is too low, because some nodes might then not know
+    /// such queries.
     async fn read_page(
         &self,
         caller: &Caller,

@@ -79,7 +79,7 @@ pub(crate) fn join_pages(mut pages: Vec<(Vec<Span>, bool)>) -> (Vec<Span>, bool)
     (spans, has_more)
 }
 
-/// The spans of one trace, by start and id.
+/// The spans of one trace, sorted by start and id.
 struct OneTrace<'a>(&'a [Span]);
 
 impl Source for OneTrace<'_> {
@@ -162,7 +162,8 @@ fn apply(results: &mut [SearchResult], limit: usize, id: TraceId, verdict: Verdi
     }
     for (_, number, at) in positions {
         let result = &mut results[number];
-        // The group stopped at the limit. Record how far it searched, or the shorter result would look complete.
+        // If the group stopped at the limit, record how far it searched. Otherwise the result would look complete after
+        // the trace is removed.
         if result.traces.len() >= limit {
             let last_ns = result.traces.last().map(|found| found.time_ns);
             result.searched_back_to_ns = result.searched_back_to_ns.max(last_ns);
@@ -212,7 +213,8 @@ impl Node {
         Ok(quorate_traceql::merge(results, search.limit))
     }
 
-    /// Returns the traces in the results that also have spans in another group.
+    /// Returns the traces in the results that also have spans in another group. A trace that is too large to be checked
+    /// is included.
     async fn straddling(
         &self,
         caller: &Caller,

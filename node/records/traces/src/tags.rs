@@ -12,7 +12,8 @@ use quorate_traceql::{TRACE_REACH_NS, TagTraces};
 /// has more candidates, no trace is read, and the suggestions are not narrowed down.
 pub(crate) const MAX_TAG_TRACES: usize = 100;
 
-/// Restricts the `filter` of a selection to the traces that match its query.
+/// Restricts the `filter` of a selection to the traces that match its query. Returns it unchanged if the query has no
+/// conditions on whole traces, or if there are more than `MAX_TAG_TRACES` candidates.
 pub(crate) fn narrowed(
     reader: &Reader,
     selection: &Selection,

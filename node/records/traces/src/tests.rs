@@ -315,8 +315,8 @@ async fn the_limits_of_a_tenant_apply_to_it_alone() {
     assert_eq!(testbed.command(&limits).await, Reply::Done);
     until("the limits", || traces.limits("a").attributes == 7).await;
     assert_eq!(traces.limits("b").attributes, 128);
-    // The first request may exceed the burst of the rate limit. The tenant is then over its limit for far longer than
-    // this test runs.
+    // A rate limit admits the first request even if it exceeds the burst. The tenant is then over its limit for far
+    // longer than this test runs.
     store(&testbed, &traces, "a", request(1..=500)).await;
     let error = traces
         .store("test", &caller("a"), &request([501]))

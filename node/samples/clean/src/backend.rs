@@ -44,8 +44,8 @@ pub struct Put {
     pub record: Option<Change>,
 }
 
-/// The cluster, as cleaning uses it. Reads of documents are local and may be stale. Only [`Backend::put`] detects that
-/// a read was stale.
+/// The cluster, as cleaning uses it. Reads of documents are local and may be stale. A stale read is detected only when
+/// [`Backend::put`] finds an unexpected revision.
 pub trait Backend: Send + Sync {
     /// Milliseconds since the Unix epoch.
     fn now_ms(&self) -> i64;
@@ -57,7 +57,7 @@ pub trait Backend: Send + Sync {
     fn knows_lines(&self) -> bool;
     /// Returns the revision of the last change to any document. Every change gets a revision of its own.
     fn revision(&self) -> u64;
-    /// Sleeps until there is a later revision.
+    /// Waits until the revision is later than `since`.
     fn changed(&self, since: u64) -> BoxFuture<'_, ()>;
     /// The tenants that may have a file.
     fn tenants(&self) -> Vec<Arc<str>>;

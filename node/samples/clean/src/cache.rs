@@ -14,7 +14,8 @@ use crate::file::Cleaning;
 
 /// The memory of a table entry and its [`Action`], without texts.
 const ENTRY_BYTES: usize = 128;
-/// The number of series from which the rules are run off the async worker, because they then take milliseconds.
+/// If at least this many series of a batch are not cached, the rules run off the async worker, because they then take
+/// milliseconds.
 const MANY_SERIES: usize = 500;
 /// The number of parts into which the cache is divided. A full cache evicts a whole part. LRU would not work here:
 /// series arrive in cycles, so it would evict the entry that is needed next.
@@ -106,8 +107,8 @@ impl Cache {
         node.metrics.cache_bytes.set(0);
     }
 
-    /// Returns the action for each series. `revision` is that of the cleaning file. It is part of the cache key, and no
-    /// two files have the same revision, even across tenants.
+    /// Returns the action for each series. `revision` is the revision of the cleaning file, and is part of the cache
+    /// key. That keeps tenants apart too, because no two files have the same revision.
     pub(crate) fn actions(
         &self,
         node: &Node,

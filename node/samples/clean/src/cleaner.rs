@@ -1,4 +1,4 @@
-//! Keeps the cleaning file of each tenant, and stands between frontends and the write path.
+//! Keeps the parsed cleaning file of each tenant, and applies it to the requests that frontends pass to the write path.
 
 use std::sync::Arc;
 
@@ -31,7 +31,8 @@ use crate::request::Request;
 const MAX_DIAGNOSTICS: usize = 20;
 /// The maximum number of tenants that a node aggregates for at once.
 const MAX_CONCURRENT_AGGREGATIONS: usize = 2;
-/// The size in memory from which cleaning the lines of a request takes long enough to delay samples.
+/// A request whose lines take at least this much memory is cleaned off the async worker, because cleaning it would
+/// delay writes of samples.
 const LONG_REQUEST_BYTES: usize = 16 << 10;
 
 /// Cleaning on one node.

@@ -51,7 +51,7 @@ pub(crate) enum Decision {
         overlap_ms: i64,
     },
     Drop,
-    /// The samples are held back, because they will be needed if the elected replica sends nothing until `takeover_ms`.
+    /// The samples are held back, because they will be needed if the elected replica stays silent until `takeover_ms`.
     Hold {
         takeover_ms: i64,
     },
@@ -75,7 +75,8 @@ impl Deduplication {
         settings
     }
 
-    /// Returns the replica that sent a series, and removes the replica label. A series that lacks either label stays as it is.
+    /// Returns the replica that sent a series, and removes the replica label. If the series lacks the cluster label or
+    /// the replica label, returns `None` and changes nothing.
     pub(crate) fn take_replica(&self, labels: &mut LabelsBuilder) -> Option<HaReplica> {
         let server = HaReplica {
             pair: labels.get(&self.cluster_label)?.into(),
@@ -281,7 +282,8 @@ impl Elections {
 }
 
 impl ElectionRequest<'_> {
-    /// Makes room for one more pair, or fails if the tenant has `max_pairs` active ones.
+    /// Makes room for one more pair, by removing a pair that has been silent for `FORGOTTEN_AFTER_MS`. Fails if there
+    /// is no such pair and the tenant already has `max_pairs` pairs.
     async fn make_room(&self) -> Result<(), ApiError> {
         let backend = &*self.node.backend;
         let tenant = &*self.caller.tenant;

@@ -69,7 +69,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ApiError> {
     })
 }
 
-/// A document and its revision, which is 0 if there is none.
+/// Returns a document and its revision, or `(None, 0)` if the document doesn't exist.
 pub(crate) fn get<T: DeserializeOwned>(
     backend: &dyn Backend,
     tenant: &str,

@@ -1,4 +1,4 @@
-//! A tenant's file, and what it does with the labels of a series.
+//! A tenant's cleaning file, and what it does with the labels of a series.
 
 use std::collections::BTreeMap;
 
@@ -87,7 +87,8 @@ impl Cleaning {
         self.deduplication.is_some() || !self.relabelling.is_empty() || self.aggregation.is_some()
     }
 
-    /// The text that is stored for a line of a stream like `{app="shop"}`. `None` if the line is dropped.
+    /// Returns the text that would be stored for a line, or `None` if the line would be dropped. `stream` has the
+    /// line's labels, such as `{app="shop"}`.
     pub fn explain_line(&self, stream: &str, text: &str) -> Result<Option<String>, String> {
         let labels = parse_series(stream).map_err(|error| error.to_string())?;
         let labels = BTreeMap::from_iter(&labels);
@@ -98,7 +99,7 @@ impl Cleaning {
             now_ns: 0,
             parameters: &[],
         };
-        // The decoder adds the service and the level, which rules may test.
+        // Pass the line through the decoder, because it adds the service and the level, which rules may test.
         let sent = LineFormat::LokiJson.decode(push.to_string().as_bytes(), &context);
         let sent = sent.map_err(|error| error.to_string())?;
         let kept = self
@@ -162,7 +163,7 @@ impl Cleaning {
         })
     }
 
-    /// Describes what the file does with a series like `up{job="node"}`, in lines for users.
+    /// Describes what the file does with a series like `up{job="node"}`. Returns lines of text for users.
     pub fn explain(&self, series: &str) -> Result<Vec<String>, String> {
         let Some(Kept {
             server,

@@ -1,8 +1,8 @@
 //! Cleans pushed samples and log lines as each tenant's file says (`docs/guides/cleaning.md`).
 //!
-//! The [`Cleaner`] stands in front of the write path. It deduplicates the samples of Prometheus HA pairs, relabels
-//! series, and stores the inputs of aggregation under a separate tenant. Its [`Backend`] stores the state that all
-//! nodes must agree on.
+//! Writes pass through the [`Cleaner`] before they reach the write path. It deduplicates the samples of Prometheus HA
+//! pairs, relabels series, and stores the inputs of aggregation under a separate tenant. Its [`Backend`] stores the
+//! state that all nodes must agree on.
 
 mod aggregation;
 mod backend;

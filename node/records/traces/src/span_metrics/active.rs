@@ -13,7 +13,7 @@ const ACTIVE_MS: i64 = 15 * 60_000;
 pub(super) struct Active {
     /// The settings under which the subjects were counted.
     pub(super) settings: Settings,
-    /// When each subject was last counted.
+    /// The time at which a span of each subject was last counted.
     subjects: BTreeMap<Subject, i64>,
 }
 
@@ -27,7 +27,7 @@ pub(super) struct Admitted {
 
 impl Active {
     /// Adopts `settings`, and forgets all subjects if the labels or buckets have changed. Such a change creates new
-    /// series, which have to begin with 0. The old series must not use up the limit.
+    /// series, which have to begin with a sample of 0, and the old series must not count toward the limit.
     pub(super) fn follow(&mut self, settings: &Settings) {
         if self.settings.labels != settings.labels || self.settings.buckets_ns != settings.buckets_ns {
             self.subjects.clear();

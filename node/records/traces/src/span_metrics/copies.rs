@@ -1,8 +1,8 @@
-//! Decides which copy of a span counts, and in which step.
+//! Decides which copy of a span is counted, and in which step (see the parent module).
 //!
 //! A sender may send a span when it starts, and again when it has ended. So a copy that may be unfinished waits for a
-//! minute, and counts only if no finished copy has arrived by then. A minute is also how long a client span waits for
-//! its server span.
+//! minute, and is counted only if no finished copy has arrived by then. A minute is also how long a client span waits
+//! for its server span.
 
 use quorate_records::{Arrival, Extension};
 use quorate_span::Span;
@@ -43,7 +43,8 @@ pub(super) struct Chosen<'a> {
 }
 
 impl Chosen<'_> {
-    /// Whether the span finished so late that its unfinished copy was already counted.
+    /// Whether the span is counted a second time in this step, because its finished copy arrived after its unfinished
+    /// copy had been counted.
     pub(super) fn counts_again(&self) -> bool {
         self.turn == Turn::Now && self.end_of_wait == Some(Turn::Earlier)
     }

@@ -11,7 +11,8 @@ use quorate_span::{Kind, Span, SpanId, Status, TraceId};
 use super::copies::{Bounds, Chosen, Turn};
 use super::settings::Settings;
 
-/// The two spans of an edge are paired if they arrive within this time.
+/// The client span and the server span of a request are paired into an edge if they arrive within this time of each
+/// other.
 pub(super) const PAIRING_MS: i64 = 60_000;
 /// The attribute that names the other end of a request.
 pub(super) const PEER: &str = "peer.service";
@@ -20,7 +21,7 @@ pub(super) const PEER: &str = "peer.service";
 pub(super) const SERVER_KEYS: [&str; 3] = [PEER, "service.peer.name", "server.service.name"];
 /// Like `SERVER_KEYS`, for a server that names its client.
 const CLIENT_KEYS: [&str; 3] = [PEER, "service.peer.name", "client.service.name"];
-/// The maximum length of the value of a tenant's custom label. Each of dozens of series repeats the value.
+/// The maximum length of the value of a tenant's custom label. It is low because dozens of series repeat the value.
 const MAX_LABEL_BYTES: usize = 128;
 /// The placeholder for names beyond the limit on subjects.
 const OTHER: &str = "other";
@@ -35,7 +36,7 @@ const DATABASE_NAMES: [&str; 5] = [
 /// The attributes that mark a client span as a database call. Before format level 7, only the first two are used.
 const DATABASE_KEYS: [&str; 4] = ["db.system.name", "db.system", "db.namespace", "db.name"];
 
-/// The attributes that are read of a tenant's spans.
+/// Returns the keys of the attributes that have to be read from a tenant's spans in order to count them.
 pub(super) fn keys(settings: &Settings) -> Vec<&str> {
     let mut keys = [
         &[SERVICE_NAME, ZIPKIN_SHARED][..],
@@ -84,9 +85,10 @@ pub(super) enum Connection {
 }
 
 impl Subject {
-    /// Returns the more general subjects under which this subject is counted if it exceeds the limit. For an operation,
-    /// the first lacks the values of the custom labels, the second also lacks the name, and the third also lacks the
-    /// service.
+    /// Returns three increasingly general subjects under which this subject can be counted if the limit on subjects is
+    /// reached. They replace values with `OTHER`. The first replaces the values of the custom labels. For an operation,
+    /// the second also replaces the name, and the third also the service. For an edge, the second and the third both
+    /// replace the client and the server.
     pub(super) fn fallbacks(&self) -> [Subject; 3] {
         let [unnamed, last] = [false, true].map(|is_last| match &self.topic {
             Topic::Operation {
@@ -195,7 +197,8 @@ impl<'a> Counter<'a> {
         }
     }
 
-    /// Counts what the step adds to a trace.
+    /// Counts the spans and edges of one trace that belong to this step. `spans` also has the trace's spans from
+    /// earlier steps.
     pub(super) fn count_trace(&mut self, spans: &[(Arrival, Span)]) {
         let spans = self.bounds.choose(spans);
         let callers = spans.iter().filter(|chosen| is_caller(chosen.span));
@@ -246,8 +249,8 @@ impl<'a> Counter<'a> {
         is_in_time(callee.first) || is_in_time(callee.arrival)
     }
 
-    /// Counts the span's operation. Also counts an edge if the span alone defines one, as a root server span or a
-    /// database call does.
+    /// Counts the span's operation, unless the span is too old. Also counts an edge if the span alone defines one, as a
+    /// root server span or a database call does.
     fn count_span(&mut self, chosen: &Chosen<'_>, is_root: bool) {
         let span = chosen.span;
         if self.is_old(chosen.arrival, span) {
@@ -276,7 +279,7 @@ impl<'a> Counter<'a> {
         }
     }
 
-    /// Counts the edge between two spans, in the step of the later one.
+    /// Counts the edge between two spans, if this is the step in which the later of them is counted.
     fn count_pair(&mut self, caller: &Chosen<'_>, callee: &Chosen<'_>) {
         let turns = [caller.turn, callee.turn];
         if turns.contains(&Turn::Later) || !turns.contains(&Turn::Now) {
@@ -308,7 +311,8 @@ impl<'a> Counter<'a> {
         self.count(edge, Some(caller.span), Some(callee.span));
     }
 
-    /// Counts a call that got no answer in time. Must be called after [`Counter::count_trace`].
+    /// Counts a call that got no answer in time as a virtual edge, if the call names its peer. Database calls and old
+    /// spans are skipped. Must be called after [`Counter::count_trace`].
     pub(super) fn count_unanswered(&mut self, arrival: Arrival, call: &Span) {
         if let Some(peer) = self.peer_of(arrival, call)
             && !self.judged_calls.contains(&(call.trace_id, call.span_id))

@@ -39,11 +39,13 @@ use self::step::{Goal, Step};
 use crate::node::Node;
 use crate::signal::SPAN_GROUPS;
 
-/// Each group owns two timestamps in every period of this length: one for its counts, and one for the zero samples that
-/// it writes. So the deltas of different groups never conflict, although no label distinguishes the groups.
+/// The length of the periods into which time is divided. Each group owns two timestamps in every period: one for its
+/// counts, and one for the zero samples that it writes. So the deltas of different groups never conflict, although no
+/// label distinguishes the groups.
 const PERIOD_MS: i64 = 200;
 const SUBJECTS_PER_WRITE: usize = 100;
-/// Sorting more subjects than this takes long enough to delay the writes of samples on the same thread.
+/// More subjects than this are sorted off the async worker, because sorting them would delay the writes of samples on
+/// the same thread.
 const MANY_SUBJECTS: usize = 1_000;
 
 /// Computes the metrics of all span groups that this node leads. Never returns, and runs no timer until the cluster
@@ -66,8 +68,9 @@ pub(crate) async fn run(node: Arc<Node>) {
     }
 }
 
-/// Runs a pass over `group` in each interval while this node leads it. Each group has its own `offset` in the interval,
-/// which spreads their work.
+/// Runs a pass over `group` in each interval while this node leads it. A pass runs steps until the spans that had
+/// arrived at its beginning are counted. Each group has its own `offset` in the interval, which spreads the work over
+/// time.
 async fn run_group(node: &Node, group: GroupId, offset: Duration, counting: &Mutex<()>) {
     let interval = node.groups.services().config.traces.metrics_interval;
     let mut tenants = BTreeMap::new();

@@ -11,7 +11,7 @@ const REQUESTS: &str = "traces_service_graph_request_total";
 const FAILED: &str = "traces_service_graph_request_failed_total";
 const SERVER: &str = "traces_service_graph_request_server_seconds";
 const CLIENT: &str = "traces_service_graph_request_client_seconds";
-/// The types of remote write's metadata.
+/// The values of the metric types in the metadata of remote write.
 const COUNTER: i32 = 1;
 const HISTOGRAM: i32 = 3;
 const FAMILIES: [(&str, i32, &str); 6] = [

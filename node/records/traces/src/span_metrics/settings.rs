@@ -1,4 +1,4 @@
-//! What a tenant chooses about its metrics from spans, and the document of the meta group that holds it.
+//! A tenant's settings for the metrics from spans, and the document of the meta group that holds them.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -70,7 +70,8 @@ pub(super) fn label_name(key: &str) -> String {
 }
 
 impl Settings {
-    /// Returns the settings that a tenant had when the documents were at `revision`.
+    /// Returns the settings that a tenant had when the documents were at `revision`. If those settings are no longer
+    /// kept, returns the oldest ones that are.
     pub(super) fn at(documents: &Documents, tenant: &str, revision: u64) -> Result<Settings, ApiError> {
         let (since, Stored { current, earlier }) = Stored::read(documents, tenant)?;
         let in_force = earlier.iter().rfind(|(since, _)| *since <= revision);

@@ -49,9 +49,9 @@ impl Step {
         })
     }
 
-    /// Returns the step after `checkpoint`, or `None` if that step would have no spans. Empty steps are skipped because
-    /// checkpoints are log entries too, so an idle group would never stop writing them. `revision` is the revision of
-    /// the documents.
+    /// Returns the step after `checkpoint`, or `None` if that step would have neither new spans nor calls to check for
+    /// answers. Empty steps are skipped because their checkpoints are log entries too, so an idle group would never
+    /// stop writing. `revision` is the revision of the documents.
     pub(super) fn next(
         store: &Store,
         checkpoint: Checkpoint,

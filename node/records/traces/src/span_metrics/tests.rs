@@ -250,7 +250,7 @@ fn an_answer_that_was_on_its_way_when_the_wait_ended_adds_no_edge() {
     let mut group = Group::new();
     group.write(&[call(1)]);
     group.now_ms += 59_000;
-    // By the leader's clock, the minute of waiting is over. But the next entry will have an earlier time.
+    // By the leader's clock, the minute of waiting is over. But the next entry has a time within that minute.
     let goal = Goal {
         index: 1,
         log_ms: START_MS + 61_000,

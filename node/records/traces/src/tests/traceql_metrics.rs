@@ -57,7 +57,7 @@ fn computed(store: &Store, text: &str) -> MetricsResult {
     finish(&MetricsPlan::new(&query(text)).unwrap(), vec![partial]).unwrap()
 }
 
-/// Generates attributes. The floats have exact sums, in whatever order they are added.
+/// Generates attributes. The floats are chosen so that their sums are exact in whatever order they are added.
 fn attributes() -> impl Strategy<Value = Vec<Attribute>> {
     let value = select(vec![
         Value::Int(1),

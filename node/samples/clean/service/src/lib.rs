@@ -13,7 +13,7 @@ use quorate_cluster::{WorkKey, level};
 use quorate_context::Context;
 use quorate_proto::ErrorCode;
 
-/// Starts aggregation, and returns the cleaner that stands in front of `context.write`.
+/// Starts aggregation, and returns the cleaner, which passes the cleaned samples on to `context.write`.
 pub fn start(context: &Context) -> Arc<Cleaner> {
     let config = &context.config.write;
     let options = CleaningOptions {

@@ -1,5 +1,6 @@
-//! Aggregates the windows of a tenant one after the other (CLN-2). Nothing is kept in memory between windows, so any
-//! node can take over at any moment, and aggregating a window twice changes nothing.
+//! Aggregates the windows of a tenant one after the other (CLN-2). A window is the time range whose input samples make
+//! up one result of a rule. Nothing is kept in memory between windows, so any node can take over at any moment, and
+//! aggregating a window twice changes nothing.
 
 use std::time::{Duration, Instant};
 
@@ -107,7 +108,8 @@ impl Aggregator<'_> {
             return Ok((aggregation.due_ms(end_ms) - now_ms).min(MAX_WAIT_MS));
         }
         if !backend.owns_aggregation(tenant) {
-            // The current owner advances the progress while this node waits, so the step starts over afterwards.
+            // Wait until this node owns the aggregation, and then start the step over, because the previous owner has
+            // advanced the progress meanwhile.
             backend.aggregation_acquired(tenant).await;
             return Ok(0);
         }
@@ -222,8 +224,8 @@ impl Aggregator<'_> {
             let value = totals.get(labels).map_or(*value, |(_, before)| before + value);
             batch.push_series(labels, [(end_ms, value)], &limits)?;
         }
-        // Only the write is retried. If the whole window were started again, its results would never get past a
-        // tenant's rate limit.
+        // Retry only the write. If the whole window were started again, its results would never get past a tenant's
+        // rate limit.
         let stored = hold(caller.deadline, || async {
             let outcome = write.store(PROTOCOL, &caller, &batch).await;
             outcome.failure.map_or(Ok(outcome.report), Err)
@@ -231,7 +233,7 @@ impl Aggregator<'_> {
         Ok(stored.await?.refusals())
     }
 
-    /// Returns the last finite sample of each series before `before_ms`, looking as far back as inputs are kept. Most
+    /// Returns the last finite sample of each series before `before_ms`, looking back as far as `input_retention`. Most
     /// such samples are recent, so shorter ranges are read first.
     async fn last_before(
         &self,

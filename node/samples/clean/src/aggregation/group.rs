@@ -1,4 +1,5 @@
-//! Computes the results of one group's inputs in one window.
+//! Computes the results of one group of input series in one window. A group is the inputs that have the same labels
+//! after a rule's `by` or `without`.
 
 use crate::stored::Sample;
 
@@ -70,7 +71,7 @@ impl Output {
         }
     }
 
-    /// Whether the output is a running total, to which each window adds.
+    /// Whether the output is a running total across windows.
     pub(super) fn is_total(self) -> bool {
         matches!(self, Output::Total | Output::TotalPrometheus)
     }
@@ -168,7 +169,8 @@ impl Group {
         }
     }
 
-    /// Returns the result of an output. For a total, this is only the amount that this window adds.
+    /// Returns the result of an output, or `None` if the group lacks the samples that the output needs. For a total,
+    /// this is only the amount that this window adds.
     pub(super) fn value(&self, output: Output) -> Option<f64> {
         Some(match output {
             _ if self.samples == 0.0 && !output.is_total() => return None,

@@ -8,7 +8,7 @@ use quorate_yaml::Fields;
 use super::group::Output;
 use crate::durations::{duration_ms, parse_ms};
 
-/// Keys that are refused unless they are turned off, each with the reason.
+/// Keys of VictoriaMetrics that are refused unless their value is `false` or zero, each with the reason.
 const UNSUPPORTED: [(&str, &str); 4] = [
     (
         "dedup_interval",
@@ -109,8 +109,8 @@ impl Rule {
         self.outputs.iter().map(|(output, _)| *output)
     }
 
-    /// Whether this rule may have produced a sample of `metric` at `time_ms` from inputs with another metric name. The
-    /// timestamp of a result is always the end of a window.
+    /// Whether a sample of `metric` at `time_ms` may be a result of this rule, computed from inputs with another metric
+    /// name. The timestamp of a result is always the end of a window.
     pub(crate) fn may_have_named(&self, metric: &str, time_ms: i64) -> bool {
         let relabels = !self.input_relabelling.is_empty() || !self.output_relabelling.is_empty();
         let has_suffix = |(_, suffix): &(Output, String)| !suffix.is_empty() && metric.ends_with(suffix);

@@ -90,7 +90,7 @@ impl<'a> Window<'a> {
         if !has_counters {
             return;
         }
-        // An infinite value would stay in a total for ever.
+        // Ignore infinite values, because they would stay in a total forever.
         samples.retain(|(_, value)| value.is_finite());
         let (before, within) = samples.split_at(samples.partition_point(is_before));
         match (before.last(), Rise::of(within)) {
@@ -103,13 +103,14 @@ impl<'a> Window<'a> {
         }
     }
 
-    /// Returns the counters that have no sample before the window yet, because they are new or have paused.
+    /// Returns the counters for which no sample before the window has been read, because they are new or have had a
+    /// gap.
     pub(super) fn unmatched(&self) -> Vec<Labels> {
         self.unmatched.iter().map(|(input, ..)| input.clone()).collect()
     }
 
-    /// Returns the results, sorted by labels. For each counter that has paused, `earlier` has its last sample before
-    /// the window.
+    /// Returns the results, sorted by labels. For each counter from `unmatched` that has had a gap, `earlier` has its
+    /// last sample before the window.
     pub(super) fn finish(mut self, earlier: &HashMap<Labels, Sample>) -> Vec<(Labels, Output, f64)> {
         for (input, labels, rise) in self.unmatched {
             self.groups.entry(labels).or_default().add_rise(

@@ -77,7 +77,8 @@ impl LineRules {
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return None;
             }
-            // If a stage can't read a line, the line is kept, and redacted.
+            // If a stage of a condition can't parse a line, the safe choice is made: a drop rule doesn't apply, and a
+            // redaction does.
             if drops.iter_mut().any(|drop| drop.selects(line) == Some(true)) {
                 continue;
             }
