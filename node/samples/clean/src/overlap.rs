@@ -24,7 +24,8 @@ impl LeftOut {
     }
 }
 
-/// The stored samples of a series, as runs without a gap. Each run has its start time and its last sample.
+/// The stored samples of a series, as runs: sequences of samples without a gap. Each run has its start time and its
+/// last sample.
 #[derive(Default)]
 pub(crate) struct Runs(Vec<(i64, Sample)>);
 

@@ -1,4 +1,4 @@
-//! Cleans one write request of a tenant that has a file.
+//! Cleans one write request of a tenant that has a cleaning file.
 
 use std::sync::Arc;
 
@@ -110,7 +110,7 @@ impl Request<'_> {
             self.store_inputs(&inputs)
         );
         outcome.report.add(report);
-        // Inputs that are also stored as normal series are counted only once.
+        // If the inputs are also stored as normal series, don't count their samples a second time.
         if !self.keeps_input() {
             outcome.report.add(aside.report);
         } else if outcome.report.rejections.is_empty() {
@@ -166,9 +166,9 @@ impl Request<'_> {
                 }
             }
         }
-        // If all of a replica's samples are too far in the future, this node's clock is used in place of their
-        // timestamps. This is a last resort, because the clock is later each time that a standby resends its request.
-        // The elected replica would then never advance past that request.
+        // If all of a replica's samples are too far in the future, use this node's clock in place of their timestamps.
+        // This is only a last resort: each time that a standby resends its request, the clock gives a later time, so
+        // the elected replica never gets past that request.
         for (server, newest_ms) in &mut request.servers {
             if *newest_ms == i64::MIN && ahead.contains(server) {
                 *newest_ms = now_ms;
@@ -360,7 +360,7 @@ impl Request<'_> {
     }
 }
 
-/// Whether a series is an input of aggregation. Native histograms are not aggregated, so they are stored as normal
+/// Whether a series is an input of aggregation. A series with native histograms never is, and is stored as a normal
 /// series.
 fn is_input(series: SeriesRef<'_>, action: &Action) -> bool {
     action.is_input && series.histograms().len() == 0

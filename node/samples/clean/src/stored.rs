@@ -70,7 +70,7 @@ pub(crate) async fn visit(
     Ok(())
 }
 
-/// Returns one selector that matches all of these series, and few others.
+/// Returns one selector that matches all of these series. It may match other series too.
 fn covering(series: &[Labels]) -> Vec<Matcher> {
     let matcher = |(name, first): (&str, &str)| {
         let values: BTreeSet<&str> = series

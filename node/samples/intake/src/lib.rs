@@ -33,14 +33,15 @@ pub struct Request<'a> {
 /// The ways in which protocols differ.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Options {
-    /// The number of bytes that the decoder parses. If it is at least [`LARGE_BODY_BYTES`], decoding runs where it
-    /// doesn't block other tasks.
+    /// The number of bytes that the decoder parses. If it is at least [`LARGE_BODY_BYTES`], decoding runs off the async
+    /// worker, so that it doesn't block other tasks.
     pub encoded_bytes: usize,
     /// Whether the samples may be older than the newest one of their series.
     pub backfill: bool,
     /// Whether the write may be delayed, so that it shares a replication batch with other writes.
     pub pace: Pace,
-    /// Whether the existing charge covers the batch too, because the batch replaces an uncompressed request in memory.
+    /// Whether `Request::charge` already covers the memory of the batch, because the batch replaces an uncompressed
+    /// request in memory.
     pub charge_covers_batch: bool,
     /// Whether a batch without series always succeeds. A stateful decoder needs this, because it would count its input
     /// twice if the sender retried.

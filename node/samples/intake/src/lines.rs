@@ -75,7 +75,7 @@ pub async fn receive(
     }))
 }
 
-/// Whether Loki's push has the parameter `only_missing=true`.
+/// Whether the request is in one of Loki's formats and has the parameter `only_missing=true`.
 fn only_missing(options: &Options<'_>) -> Result<bool, ApiError> {
     let is_loki = matches!(options.format, LineFormat::Loki | LineFormat::LokiJson);
     let mut parameters = options.parameters.iter();

@@ -9,7 +9,8 @@ use quorate_runtime::{Encoding, off_worker_at_low_priority};
 /// Decoded records may take this multiple of `write.max_decompressed_bytes` in memory, since they are larger than their
 /// protobuf.
 const MEMORY_FACTOR: usize = 2;
-/// Decoding a body of this size takes long enough to delay the samples that wait for the same worker or core.
+/// A body of at least this size is decoded off the async worker and at low priority, because decoding it would delay
+/// the writes of samples on the same worker or core.
 const LONG_BODY_BYTES: usize = 64 << 10;
 /// Like `LONG_BODY_BYTES`, but for a compressed body. Records compress to about an eighth.
 const LONG_COMPRESSED_BYTES: usize = LONG_BODY_BYTES / 8;
@@ -29,8 +30,8 @@ pub struct Request {
 impl Request {
     /// Unpacks and decodes a body, charges the memory of each step, and frees the body.
     ///
-    /// `is_snappy` says that the format itself is a snappy block. `decoder` is as for [`decode`], and `memory_bytes`
-    /// measures its result.
+    /// `is_snappy` says that the format itself is a snappy block. `decoder` takes the same arguments as in [`decode`],
+    /// and `memory_bytes` measures its result.
     pub(crate) fn read<T: Send>(
         &mut self,
         body: impl AsRef<[u8]>,
@@ -68,7 +69,7 @@ impl Request {
     }
 }
 
-/// Calls `decoder` with a body that is not compressed, and with the most memory that its records may take.
+/// Calls `decoder` with an uncompressed body, and with the memory limit for the decoded records.
 ///
 /// # Errors
 ///

@@ -19,7 +19,7 @@ struct OutcomeLabels {
     outcome: &'static str,
 }
 
-/// Counts queries. Clones share everything.
+/// Counts queries. Clones share the same metrics.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Activity {
     running: Gauge,
@@ -136,7 +136,8 @@ pub(super) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce(&(dyn Fn() -> Option<Abort> + Sync)) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     until(deadline, move |abort| {
-        // Moves the whole permit in, so that it is freed when the thread ends, not when this future does.
+        // Move the whole permit into the closure, so that it is freed when the thread ends, and not when this future is
+        // dropped.
         let mut permit = permit;
         let value = work(abort).map_err(|e| permit.failed(e))?;
         permit.succeeded();
@@ -163,7 +164,7 @@ pub(super) async fn until<T: Send + 'static>(
         .map_err(|_| ApiError::new(ErrorCode::ShuttingDown, "the node is stopping"))?
 }
 
-/// Signals to a thread that its client is gone.
+/// Sets a flag when it is dropped, which signals to a blocking thread that its client is gone.
 struct SetOnDrop(Arc<AtomicBool>);
 
 impl Drop for SetOnDrop {

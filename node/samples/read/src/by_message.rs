@@ -1,4 +1,4 @@
-//! Runs queries through the messages between nodes, but within one process, for test scripts.
+//! For test scripts: encodes and decodes the data of queries as if it were sent between nodes, but within one process.
 
 use prost::Message;
 use quorate_proto::internal::{EvaluatePartResponse, ShardSeries};

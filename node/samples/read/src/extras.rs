@@ -8,13 +8,13 @@ use quorate_storage::{Shard, StorageError};
 /// A request that is sent to every shard that may have matching exemplars or metadata.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum ExtrasQuery {
-    /// The exemplars of series that pass all matchers of any set, within the inclusive window of Unix milliseconds.
+    /// The exemplars of the series that match at least one of the selectors, within a time range.
     Exemplars {
-        /// Sets of matchers.
+        /// The selectors. A series matches a selector if it passes all of its matchers.
         matcher_sets: Vec<Vec<Matcher>>,
-        /// Oldest, inclusive.
+        /// The start of the range in Unix milliseconds, inclusive.
         start_ms: i64,
-        /// Newest, inclusive.
+        /// The end of the range in Unix milliseconds, inclusive.
         end_ms: i64,
     },
     /// The metadata of one family, or of all.

@@ -89,8 +89,8 @@ pub struct Freshness {
 
 impl Freshness {
     /// Returns an upper bound of the age of the local replica of `shard`, which has applied up to `applied`. Every
-    /// write acknowledged longer ago is visible in the replica. Returns `None` if the age is unknown, because the
-    /// leader has not responded yet.
+    /// write that was acknowledged longer ago than this age is visible in the replica. Returns `None` if the age is
+    /// unknown, because the replica has not caught up with any poll yet.
     pub fn age(&self, shard: u32, applied: u64) -> Option<Duration> {
         let now = since_start();
         let before = std::mem::replace(&mut *self.asked.write(), now);
@@ -178,7 +178,7 @@ mod tests {
         assert_eq!(polls.age(50, now), Some(Duration::from_millis(2)));
     }
 
-    /// The kernel's own count of the time since its start includes sleep.
+    /// Compares `since_start` with the kernel's uptime, which includes sleep.
     #[test]
     fn a_machine_that_sleeps_grows_older() {
         let uptime = || {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::{SelectLimits, Shard, StorageError};
 
-/// About how much memory a listed series, name or value takes beyond its text.
+/// The approximate memory of a listed series, name or value, not counting its text.
 pub(super) const LISTED_BYTES: usize = 64;
 
 /// What to list about the matching series.
@@ -40,7 +40,7 @@ pub(super) struct Listed {
 }
 
 impl Listed {
-    /// About how much memory the items take.
+    /// Returns the approximate memory of the items.
     pub(super) fn memory_bytes(&self) -> usize {
         let of_series = self.series.iter().map(|labels| labels.as_bytes().len());
         let lengths = of_series.chain(self.texts.iter().map(String::len));
@@ -49,7 +49,7 @@ impl Listed {
 }
 
 impl Listing<'_> {
-    /// Answers from the index of a replica. Blocks on the disk.
+    /// Reads the list from the index of a replica. This call blocks on disk I/O.
     pub(super) fn read(
         &self,
         tenant: &str,

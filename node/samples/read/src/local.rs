@@ -22,17 +22,18 @@ pub(super) struct Selection<'a> {
     pub tenant: &'a str,
     /// A series must pass all of these matchers.
     pub matchers: &'a [Matcher],
-    /// Oldest sample, ms, inclusive.
+    /// The start of the time range in milliseconds, inclusive.
     pub start_ms: i64,
-    /// Newest sample, ms, inclusive.
+    /// The end of the time range in milliseconds, inclusive.
     pub end_ms: i64,
     /// Which labels and samples the query needs.
     pub needs: Needs<'a>,
-    /// Bounds of what storage may select.
+    /// The limits on what storage may select.
     pub limits: &'a SelectLimits,
 }
 
-/// Waits until the local replica satisfies the read level.
+/// Checks that the local replica satisfies the read level. A linearizable read waits up to `remaining` until the
+/// replica has applied `min_applied`. A bounded read fails at once if the replica may be too stale.
 pub(super) async fn fresh_enough(
     replica: &ShardReplica,
     freshness: &Freshness,
@@ -69,7 +70,7 @@ pub(super) async fn fresh_enough(
     }
 }
 
-/// Upper bound of the replica's age, when known.
+/// Returns an upper bound of the replica's staleness, if one is known.
 pub(super) fn age(replica: &ShardReplica, freshness: &Freshness) -> Option<Duration> {
     freshness.age(replica.id(), replica.storage().applied().map_or(0, |p| p.index))
 }

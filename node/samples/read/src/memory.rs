@@ -38,7 +38,8 @@ const SHARED_PER_ARCHIVE_BYTE: u64 = 2;
 /// the per-query limit, whichever is smaller.
 const BYTES_PER_SELECTED_BYTE: u64 = 8;
 
-/// What a lease's memory is used for. For each of `Query`, `Part` and `Rule`, the largest lease may always grow.
+/// What memory is used for. A `Lease` is one reservation of memory, which can grow. For each of `Query`, `Part` and
+/// `Rule`, the largest lease may always grow.
 ///
 /// The purposes are separate for two reasons. A query waits for its parts, so parts must not wait for queries. And
 /// rules must not wait for dashboards.
@@ -68,11 +69,11 @@ pub struct QueryMemory {
 
 #[derive(Debug, Default)]
 struct Ledger {
-    /// The leases, by their numbers.
+    /// The leases, by their ids.
     leases: BTreeMap<u64, Held>,
     /// The purpose and the tenant of each thread that waits for memory.
     waiting: Vec<(Purpose, Arc<str>)>,
-    /// The sum of `leases`.
+    /// The total bytes of `leases`.
     reserved_bytes: u64,
     /// The bytes that queries are waiting for. They may be in use already, because a query that selects series
     /// allocates their memory before it waits.
@@ -146,7 +147,7 @@ impl QueryMemory {
         self.lease(Purpose::Part, tenant, deadline)
     }
 
-    /// An empty lease, which waits for memory until `deadline`.
+    /// Returns an empty lease. When it grows, it waits for memory until shortly before `deadline`.
     pub(crate) fn lease(self: &Arc<Self>, purpose: Purpose, tenant: &str, deadline: Instant) -> Arc<Lease> {
         self.lease_in(Tier::Local, purpose, tenant, deadline)
     }
@@ -202,7 +203,7 @@ impl QueryMemory {
         self.budget.note_queries(ledgers.iter().map(bytes).sum());
     }
 
-    /// Fails if the resident memory of the process exceeds the budget plus the most memory that queries may take.
+    /// Fails if the resident memory of the process exceeds the budget plus the maximum memory of all queries.
     fn check_resident(&self) -> Result<(), ApiError> {
         let resident = self.budget.resident();
         let budget = self.budget.bytes();

@@ -82,10 +82,12 @@ impl Redaction {
         rule
     }
 
-    /// Redacts a line's text, or the value of the field `name`. Returns `None` if there is nothing to hide.
+    /// Redacts a line's text, or the value of the field `name`. Returns `None` if there is nothing to hide. A value
+    /// with more matches than `MAX_SEARCHED_BYTES` allows is truncated, and `has_truncated` is then set.
     pub(super) fn apply(&self, name: Option<&str>, value: &str, has_truncated: &mut bool) -> Option<String> {
         let is_hidden = |name: &str| self.names.iter().any(|hidden| has_word(name, hidden));
-        // These two fields hold a JSON object with the fields that exceeded the limits.
+        // These two fields hold a JSON object with the fields that exceeded the limits. The whole object is hidden if
+        // it contains a hidden name.
         let is_joined = matches!(name, Some("other_fields" | "other_shared_fields"));
         if name.is_some_and(is_hidden) || is_joined && value.split('"').any(is_hidden) {
             return Some(REDACTED.to_owned());
@@ -109,8 +111,8 @@ impl Redaction {
     }
 }
 
-/// [`MAX_SEARCHED_BYTES`] allows only a certain number of matches in `text`. Returns the offset of the first match
-/// beyond that number, if there is one.
+/// Returns the offset of the first match in `text` beyond the number of matches that [`MAX_SEARCHED_BYTES`] allows, if
+/// there is such a match.
 fn start_of_surplus(regex: &Search, text: &str) -> Option<usize> {
     let max_matches = MAX_SEARCHED_BYTES / text.len().max(1);
     let surplus = (max_matches < text.len()).then(|| regex.automaton().find_iter(text).nth(max_matches));
@@ -159,7 +161,7 @@ fn patterns_of(names: &[String]) -> [(String, String, bool); 5] {
     // Matches a name and its separator, as they appear in logfmt, URLs, settings, Ruby's hashes, headers and Python's
     // dictionaries.
     let assigned = format!(r"({name}(?:'? *=> *| += *|=|'?: *))");
-    // An `&` ends a word only if a further parameter follows.
+    // Matches a value without quotes. An `&` ends the value only if a further parameter follows.
     let word = r#"(?i:(?:Bearer|Basic|Token|Negotiate) )?(?:[^\s&"\\]|\\[^"])+(?:&(?:[^\s&="\\]|\\[^"])*)*([\s&"\\]|$)"#;
     [
         // JSON, and Ruby's hashes with strings as keys.

@@ -7,7 +7,7 @@ use quorate_logql::{LineQuery, Pipeline, QueryError, parse_lines};
 #[derive(Debug)]
 pub(super) struct Selection {
     filter: LineFilter,
-    /// The query with the stages, or `None` if the filter alone decides.
+    /// The whole query, or `None` if the filter alone decides whether a line is selected.
     query: Option<LineQuery>,
 }
 

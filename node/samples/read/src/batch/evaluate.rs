@@ -18,8 +18,8 @@ use crate::reader::Reader;
 use crate::session::Level;
 use crate::tier::Tier;
 
-/// The maximum number of series that a selector of a batched part may match in one shard. A larger part is detected in
-/// the index before any sample is read, so its evaluation isn't wasted.
+/// The maximum number of series that a selector of a batched part may match in one shard. A part that exceeds it is
+/// left out of the batch. The index shows this before any sample is read, so no evaluation is wasted.
 pub(super) const MAX_SERIES: u64 = 1_000;
 
 /// Which replica a batch reads, and within which limits.
@@ -30,14 +30,15 @@ pub(crate) struct BatchRead {
     pub(crate) min_applied: u64,
     /// No part reads samples older than this.
     pub(crate) oldest_ms: i64,
-    /// The most memory that the results may take.
+    /// The maximum memory that the results may take.
     pub(crate) max_bytes: u64,
     /// How long the caller waits.
     pub(crate) timeout: Duration,
 }
 
-/// Evaluates parts over this node's replica, and returns the results of the small ones. `parts` is read on a blocking
-/// thread, and yields `None` for a part that this node doesn't understand.
+/// Evaluates parts over this node's replica, and returns the results that are small enough for a batch. Returns no
+/// results if the batch would read the archive. `parts` is consumed on a blocking thread, and yields `None` for a part
+/// that this node doesn't understand.
 pub(crate) async fn evaluate(
     reader: &Reader,
     read: BatchRead,

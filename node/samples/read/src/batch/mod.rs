@@ -1,8 +1,8 @@
-//! Batches: the small parts of many rules, evaluated over one replica in one call. `client` sends a batch to another
-//! node, and `evaluate` runs it over a replica of this one.
+//! Batches evaluate the small parts (pushed-down subexpressions) of many rules over one replica in one call. `client`
+//! sends a batch to another node, and `evaluate` runs a batch over a replica of this node.
 //!
-//! A batch only saves work. It may leave out any part, and the rule then asks for that part separately. So no error of
-//! a batch reaches a rule.
+//! A batch is only an optimization. It may leave out any part, and the rule then asks for that part separately. So no
+//! error of a batch reaches a rule.
 
 mod client;
 mod evaluate;
@@ -19,13 +19,13 @@ use quorate_query::part::PartSpec;
 pub(crate) use client::at_node;
 pub(crate) use evaluate::{BatchRead, evaluate};
 
-/// The most memory that the results of a batch take, over all shards together.
+/// The maximum memory that the results of a batch may take, over all shards together.
 pub(crate) const MAX_BYTES: u64 = 4 << 20;
-/// Roughly what a decoded result takes beyond its encoded bytes and its series.
+/// The approximate memory of a decoded result, not counting its encoded bytes and its series.
 const RESULT_BYTES: usize = 384;
-/// Roughly what a decoded series takes beyond its encoded bytes and its histograms.
+/// The approximate memory of a decoded series, not counting its encoded bytes and its histograms.
 const SERIES_BYTES: usize = 320;
-/// Roughly what a packed histogram takes beyond its encoded bytes.
+/// The approximate memory of a packed histogram, not counting its encoded bytes.
 const HISTOGRAM_BYTES: usize = 64;
 
 /// A part of a rule's query.
@@ -33,7 +33,7 @@ const HISTOGRAM_BYTES: usize = 64;
 pub(crate) struct BatchPart {
     pub(crate) query: Arc<ParsedQuery>,
     pub(crate) spec: PartSpec,
-    /// The oldest version of the protocol for parts that supports this part.
+    /// The oldest version of the push-down protocol that supports this part.
     pub(crate) version: u32,
 }
 

@@ -47,7 +47,7 @@ pub(crate) fn part(text: &str) -> BatchPart {
     }
 }
 
-/// Returns a part as its rule asks for it.
+/// Returns the push-down request with which a rule would ask for a part.
 pub(crate) fn pushed(part: &BatchPart) -> PushDown {
     let lease = memory(MAX_BYTES).lease(Purpose::Received, "t", Instant::now());
     PushDown::new(part.query.clone(), part.spec, part.version, lease)

@@ -34,7 +34,7 @@ pub(super) trait Changing: Source {
     fn read_at(&self) -> Option<Vec<(u32, u64)>>;
 
     /// Returns the changes in each given shard after the given log index, from replicas that satisfy the query's read
-    /// level. Returns `None` if a shard can't tell.
+    /// level. Returns `None` if the changes of a shard can't be determined.
     fn changed_since(&self, entries: &[(u32, u64)], window_ms: (i64, i64)) -> Option<Vec<Changed>>;
 }
 
@@ -43,7 +43,7 @@ pub(super) trait Changing: Source {
 pub(super) struct ShardLayout {
     /// The epoch of the ring that assigns series to shards.
     pub(super) ring_epoch: u64,
-    /// Shards for which other nodes evaluate parts of the query.
+    /// The shards for which other nodes evaluate parts of the query (push-down).
     pub(super) apart: Vec<u32>,
 }
 
@@ -53,7 +53,7 @@ pub(super) struct RangeQuery<'a> {
     pub(super) tenant: &'a Arc<str>,
     pub(super) text: &'a str,
     pub(super) expr: &'a Expr,
-    /// Start, end and step, Unix milliseconds.
+    /// The start, the end and the step, in milliseconds.
     pub(super) times: (i64, i64, i64),
 }
 
@@ -160,7 +160,7 @@ impl QueryCache {
 }
 
 /// Returns the series of a result, if the result can be assembled from separately evaluated ranges of steps. Returns
-/// `None` for a result with warnings or infos, or if the query read histograms. See also [`reach`].
+/// `None` if the result is not a matrix or has warnings or infos, or if the query read histograms. See also [`reach`].
 fn plain(evaluated: &Evaluated) -> Option<&[MatrixSeries]> {
     let is_plain =
         evaluated.warnings.is_empty() && evaluated.infos.is_empty() && !evaluated.stats.read_histograms;
@@ -215,8 +215,9 @@ fn longest_run(steps: Steps, reach: Reach, cut_ms: i64, changed: &[(i64, i64)]) 
 
 /// Evaluates the steps before and after `holds`, which are the valid cached steps, and joins the results.
 ///
-/// Returns `None` if the query has to be evaluated as a whole, which is the case if it has annotations or fails.
-/// Annotations apply to all steps together, and the client should get the error that the whole query would give.
+/// Returns `None` if the query has to be evaluated as a whole, which is the case if `plain` rejects a result, or if the
+/// evaluation fails with an execution error or at a limit. Annotations apply to all steps together, and the client
+/// should get the error that the whole query would give.
 fn complete(
     cached: &CachedResult,
     holds: Steps,

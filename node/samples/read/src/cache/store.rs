@@ -15,7 +15,7 @@ const MAX_TIME_MS: i64 = i64::MAX / 4;
 /// The estimated overhead of a response (without its series), and of each series (without its labels and values).
 const OVERHEAD_BYTES: usize = 256;
 
-/// The steps of a range query: Unix milliseconds.
+/// The steps of a range query. Times are in Unix milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Steps {
     pub(super) first_ms: i64,
@@ -190,7 +190,7 @@ pub(super) fn bytes(matrix: &[MatrixSeries]) -> u64 {
 #[derive(Debug)]
 pub(super) struct Store {
     cached: HashMap<Arc<Key>, Entry>,
-    /// The entries by when they were used last.
+    /// The keys of the entries, by the value of `uses` at their last use.
     by_use: BTreeMap<u64, Arc<Key>>,
     /// A counter of the uses of all entries.
     uses: u64,

@@ -233,7 +233,7 @@ fn bits(evaluated: &Evaluated) -> Bits {
     series.collect()
 }
 
-/// What one query reads.
+/// The source for one query, which records the log index at which it reads each shard.
 struct Reading<'w> {
     world: &'w World,
     read_at: Mutex<BTreeMap<u32, u64>>,

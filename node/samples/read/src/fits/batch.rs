@@ -11,13 +11,14 @@ use quorate_query::ast::functions::{Results, SelectorUse};
 use quorate_query::ast::{Expr, Grouping};
 use quorate_series::{Labels, MatchOp, Matcher};
 
-/// The maximum length of a matcher's list of label values. A longer matcher is omitted, which reads more series than
-/// needed but doesn't change the result.
+/// The maximum length of a matcher's list of label values. A longer matcher is omitted. Then more series are read than
+/// needed, but the result is the same.
 const MAX_PATTERN_BYTES: usize = 32 << 10;
-/// The maximum number of labels that distinguish series. Each of them adds a matcher to every selector.
+/// The maximum number of labels that are used to distinguish series. Each of them adds a matcher to every selector.
 const MAX_LABELS: usize = 16;
 
-/// Splits the series of an expression by the labels that they have in common with their input series.
+/// Splits the output series of an expression into groups that can be evaluated separately. It uses the labels that the
+/// output series take over from their input series.
 pub(super) struct Splitter<'a> {
     expr: &'a Expr,
     names: BTreeSet<&'a str>,

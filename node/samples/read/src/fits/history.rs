@@ -34,8 +34,8 @@ pub(crate) trait Stored {
     /// Returns the changes in each given shard after the given log index.
     fn changes(&self, since: &[(u32, u64)], window_ms: (i64, i64)) -> Result<Vec<Changed>, EvalError>;
 
-    /// Returns, for each of these shards, a log index that all reads so far have seen. Returns `None` if a shard is
-    /// missing.
+    /// Returns, for each of these shards, a log index that all reads so far have seen. Returns `None` if one of the
+    /// shards has not been read.
     fn applied(&self, shards: &[u32]) -> Option<Vec<(u32, u64)>>;
 
     /// Evaluates a range query.
@@ -54,7 +54,7 @@ pub(crate) trait Stored {
 pub(super) struct Histories {
     first: i64,
     values: Vec<Vec<f64>>,
-    /// How many stored samples they were computed from.
+    /// The number of stored samples from which the values were computed.
     pub(super) samples_read: u64,
 }
 
@@ -187,7 +187,7 @@ impl Histories {
     }
 }
 
-/// Evaluates an expression at `points`. Returns `None` if it fails on their samples.
+/// Evaluates an expression at `points`. Returns `None` if the samples cause an execution error.
 fn evaluate(
     stored: &dyn Stored,
     request: &FitRequest<'_>,

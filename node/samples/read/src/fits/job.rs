@@ -19,12 +19,14 @@ use super::history::{self, Histories, Stored};
 use super::store::{Block, Doubted, Entry, Key, bytes_of};
 use super::{FitCache, PERIOD_POINTS, Requester, is_timeout, refusal};
 
-/// About how many stored samples one batch reads. That takes some tens of milliseconds.
+/// The approximate number of stored samples that one batch reads. Reading them takes some tens of milliseconds.
 const BATCH_SAMPLES: u64 = 3_000_000;
-/// The maximum number of values in the histories of one batch, unless its series can't be split: 8 MiB.
+/// The maximum number of values in the histories of one batch, which then take 8 MiB. A batch exceeds it only if its
+/// series can't be split.
 const BATCH_VALUES: usize = 1 << 20;
-/// If a query spans more periods than this, its fits are cached only if they take a small part of the cache. Caching
-/// them is still useful, because the query cache can't keep steps whose history reaches the end of the retention.
+/// If a query spans more periods than this, its fits are cached only if they take at most `1 / MAX_QUERY_PARTS` of the
+/// cache. Caching them is still useful, because the query cache can't keep steps whose history reaches the end of the
+/// retention.
 const MAX_QUERY_PERIODS: usize = 2;
 const MAX_QUERY_PARTS: u64 = 8;
 /// A rule begins to fit the next period this long after that period's history has ended. The delay lets late samples
@@ -33,7 +35,7 @@ const AHEAD_FROM_MS: i64 = 3 * 60_000;
 /// The time over which a rule spreads the fits for the next period. They are done some minutes before they are needed.
 const AHEAD_OVER_MS: i64 = 37 * 60_000;
 /// If the retention cuts into a history, the history's length is rounded down to a multiple of this number of points.
-/// If the retention is a whole number of days, a fit that is made ahead of time then has the same history as a fit that
+/// So if the retention is a whole number of days, a fit that is made ahead of time has the same history as a fit that
 /// is made at any time during its period.
 const SHORTENING: i64 = DAY as i64 / 2;
 
@@ -120,7 +122,8 @@ impl<'a> Job<'a> {
             .mul_f64(share)
     }
 
-    /// Reserves room for a rule's fits and for those of the `next` period, before any work is done.
+    /// Reserves room in the cache for a rule's fits, and for the fits of the `next` period. This is called before any
+    /// work is done, and fails if there is no room.
     pub(super) fn pin(&self, next: i64) -> Result<(), EvalError> {
         let ends = self.request.ends;
         let keys: Vec<Key> = ends.iter().chain([&next]).map(|end| self.key(*end)).collect();
@@ -278,7 +281,8 @@ impl<'a> Job<'a> {
         Ok(false)
     }
 
-    /// Stores the fits of a period, unless a shard was missing from their histories.
+    /// Caches the fits of a period, unless a shard was missing from their histories. Fails if they belong to a rule and
+    /// the cache has no room for them.
     fn keep(&self, period: &Period) -> Result<(), EvalError> {
         let Some(applied) = self.stored.applied(&self.shards) else {
             return Ok(());
@@ -302,8 +306,8 @@ impl<'a> Job<'a> {
         }
     }
 
-    /// Fits the period `end` ahead of time. The work is spread over time, so this computes only the share that is due
-    /// by now.
+    /// Fits the period whose history ends at the point `end` ahead of time. The work is spread over time, so this
+    /// computes only the share that is due by now.
     pub(super) fn fit_ahead(&self, end: i64) -> Result<(), EvalError> {
         let since_ms = self.request.last_ms - end * POINT_MS - AHEAD_FROM_MS;
         if since_ms <= 0 {

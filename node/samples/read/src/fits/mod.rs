@@ -32,9 +32,10 @@ pub(crate) use history::Stored;
 use job::{Job, Period};
 use store::Store;
 
-/// The `retry_after_ms` that marks an error for [`may_continue`].
+/// The value of `retry_after_ms` that marks the errors for which [`may_continue`] returns `true`.
 const AT_ONCE_MS: u64 = 0;
-/// A query that has been repeated for this long will probably be repeated in the next period too.
+/// Once a query has been repeated for this long, it will probably be repeated in the next period too, so that period is
+/// fitted ahead of time.
 const REPEATED_MS: i64 = 5 * 60_000;
 const PERIOD_POINTS: i64 = PERIOD as i64;
 
@@ -133,7 +134,7 @@ impl FitCache {
         if (requester.is_rule || periods.last().is_some_and(is_repeated))
             && let Err(error) = job.fit_ahead(next)
         {
-            // If the error persists, it is reported when these fits are needed.
+            // Only log the error. If it persists, it is reported when these fits are needed.
             tracing::debug!(%error, "can't fit the next period ahead of time");
         }
         let fits = |period: Period| period.fits.into_iter().map(Option::flatten).collect();

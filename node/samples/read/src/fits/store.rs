@@ -22,7 +22,8 @@ const IDLE: Duration = Duration::from_secs(15 * 60);
 const PINNED_IDLE: Duration = Duration::from_secs(250 * 60);
 /// How often the store looks for idle fits.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
-/// The estimated overhead of a block (without its series), and of an entry (without its blocks and its expression).
+/// The estimated overhead of a block (without its series). The same amount is counted for an entry (without its blocks
+/// and its expression).
 const OVERHEAD_BYTES: usize = 256 + size_of::<Doubted>() + HISTORY / HOUR * size_of::<u64>();
 
 /// Everything that a fit depends on, except for the series and its samples.
@@ -45,7 +46,7 @@ pub(super) struct Block {
     /// The series, in ascending order.
     pub(super) series: Vec<Labels>,
     pub(super) fits: Vec<Option<Arc<Fit>>>,
-    /// A hash of their values for each hour of the history.
+    /// For each hour of the history, a hash of the values of all these series.
     pub(super) digests: Vec<u64>,
     /// The size of the series according to [`bytes_of`].
     pub(super) bytes: u64,
@@ -114,7 +115,8 @@ impl Store {
         }
     }
 
-    /// Reserves room for a rule, for all of the keys or for none.
+    /// Reserves `bytes` for each of a rule's keys, and returns whether there was room. If there wasn't, nothing is
+    /// reserved.
     pub(super) fn pin(&mut self, keys: &[Key], bytes: u64, now: Instant) -> bool {
         self.resize(keys, bytes, true, now)
     }

@@ -123,7 +123,7 @@ impl World {
     }
 }
 
-/// The shard as a query sees it. Without `cache`, the engine fits by itself.
+/// The shard as a query sees it. Without `cache`, the engine computes the fits itself.
 struct Seen<'a> {
     world: &'a World,
     cache: Option<&'a FitCache>,
