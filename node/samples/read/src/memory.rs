@@ -262,7 +262,7 @@ impl Received {
     }
 }
 
-/// The memory of one query; given back when dropped.
+/// The memory that one query has reserved. It is released when the lease is dropped.
 #[derive(Debug)]
 pub struct Lease {
     memory: Arc<QueryMemory>,
@@ -308,8 +308,8 @@ impl Lease {
         self.grow(bytes, QueryMemory::admits)
     }
 
-    /// Like `grow_to`, but without waiting, for data that another node sends. That node holds memory until its data is
-    /// received, so nodes that waited here could deadlock.
+    /// Like `grow_to`, but without waiting. It is used for data that another node sends. That node holds memory until
+    /// its data is received, so nodes that waited here could deadlock.
     pub(crate) fn receive(&self, bytes: u64) -> Result<(), ApiError> {
         self.grow(bytes, |_, _, _, _| true)
     }
@@ -350,7 +350,7 @@ impl Lease {
         Ok(())
     }
 
-    /// Waits until the ledger changes, or until the deadline.
+    /// Waits until the ledger changes, or until the deadline. `more_bytes` count as awaited meanwhile.
     fn wait(&self, ledgers: &mut MutexGuard<'_, [Ledger; 2]>, more_bytes: u64) {
         let tier = self.tier();
         let ledger = &mut ledgers[tier as usize];
@@ -371,7 +371,7 @@ impl Lease {
         self.set(&mut self.memory.ledgers.lock(), Purpose::Response, bytes);
     }
 
-    /// Cancels the lease's waiting when the returned guard is dropped.
+    /// Returns a guard that, when it is dropped, makes every wait of this lease for memory fail.
     pub fn cancel_on_drop(self: &Arc<Self>) -> CancelOnDrop {
         CancelOnDrop(self.clone())
     }

@@ -41,7 +41,7 @@ pub struct ReaderOptions {
     pub policy: ReplicaPolicy,
     /// Whether to hedge: if a read of a replica on another node is slow, it is sent to a second replica too.
     pub hedge: bool,
-    /// Bounds of one selection at a replica.
+    /// The limits on one selection at a replica.
     pub select: SelectLimits,
     /// The memory of all queries.
     pub memory: Arc<QueryMemory>,
@@ -179,7 +179,7 @@ impl Reader {
         &self.fits
     }
 
-    /// Bounds of one selection.
+    /// Returns the limits on one selection at a replica.
     pub fn limits(&self) -> &SelectLimits {
         &self.options.select
     }
@@ -214,7 +214,7 @@ impl Reader {
     /// Reads series of one shard from a replica that satisfies the session's read level. Each replica is normally tried
     /// once. The read is retried in these cases:
     ///
-    /// * A replica only has to catch up.
+    /// * A replica has failed only because it hasn't caught up yet.
     /// * The shard is moving.
     /// * No replica knew its own staleness, and the leader has now given a read index.
     pub async fn read(
@@ -253,8 +253,8 @@ impl Reader {
         self.options.push_down && !shards.iter().all(|shard| self.reads_here(view, *shard))
     }
 
-    /// Evaluates a part of a query over one shard. Replicas are chosen as for [`Reader::read`]. `None` if the
-    /// series have to be read instead.
+    /// Evaluates a part of a query over one shard, unless a batch has already fetched the result. Replicas are chosen
+    /// as for [`Reader::read`]. Returns `None` if the series have to be read instead.
     pub(super) async fn evaluate_part(
         &self,
         session: &Session,
@@ -381,7 +381,8 @@ impl Reader {
         let may_catch_up = || async move {
             match session.level_of(shard) {
                 Level::Linearizable => true,
-                // If the leader doesn't respond either, the replicas' error is returned.
+                // No replica could satisfy the bound, so ask the leader for a read index. If the leader doesn't respond
+                // either, the replicas' error is returned.
                 Level::Bounded(_) => session.strengthen(&self.indexes, shard).await.unwrap_or(false),
                 Level::Local => false,
             }
@@ -536,7 +537,7 @@ impl Reader {
         .await
     }
 
-    /// Like `list`, but asks this node's replica, which must satisfy the read level. Blocks on the disk.
+    /// Like `list`, but asks this node's replica, which must satisfy the read level. This call blocks on disk I/O.
     pub(super) fn list_here(
         &self,
         replica: &ShardReplica,

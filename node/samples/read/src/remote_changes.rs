@@ -1,4 +1,4 @@
-//! What has changed in replicas on other nodes.
+//! Asks replicas on other nodes which of their samples have changed.
 
 use quorate_api::ApiError;
 use quorate_cluster::Peers;

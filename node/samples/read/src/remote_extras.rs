@@ -17,7 +17,7 @@ use super::extras::{ExtrasQuery, ShardExtras};
 use super::replica_request::{Head, request_replica};
 use super::session::Session;
 
-/// A message is closed once it holds this many bytes of texts and labels.
+/// The maximum bytes of texts and labels in a message, unless a single item is larger.
 const MESSAGE_BYTES: usize = 256 << 10;
 
 /// Asks `target` for the exemplars or metadata of its replica.

@@ -14,7 +14,8 @@ use super::memory::Received;
 use super::replica_request::{Head, request_replica, unless_unimplemented};
 use super::session::Session;
 
-/// Asks `target` to list its replica of `shard`. Returns `None` if that node is too old to do so.
+/// Asks `target` for a listing from its replica of `shard`. Returns `None` if that node's release doesn't support such
+/// requests.
 pub(super) async fn read(
     peers: &Peers,
     session: &Session,

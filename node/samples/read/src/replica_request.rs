@@ -67,7 +67,7 @@ pub(super) async fn request_replica<'a, Q, A, F: Future<Output = Result<Response
 }
 
 impl RemoteReplica<'_> {
-    /// The next message of a response that is not complete yet.
+    /// Returns the next message of a response that is not complete yet. Fails if the stream has ended.
     pub(super) async fn next<M>(&self, response: &mut Streaming<M>) -> Result<M, ApiError> {
         let message = response
             .message()
@@ -96,7 +96,7 @@ impl RemoteReplica<'_> {
     }
 }
 
-/// Turns the error of a node whose release lacks the method into an empty response.
+/// Turns the error of a node whose release lacks the method into a response of `None`.
 pub(super) fn unless_unimplemented<A>(
     response: Result<Response<A>, Status>,
 ) -> Result<Response<Option<A>>, Status> {
@@ -119,8 +119,8 @@ pub(super) fn level_asked(max_staleness_ms: Option<u64>, min_applied: u64) -> Le
 /// the node.
 fn failed(node: u64, status: &Status) -> ApiError {
     let code = match code_of(status) {
-        // The peer table doesn't have the node, because the node was removed or is new. So this node's view of the
-        // cluster is stale.
+        // `NotFound` means that the peer table doesn't have the node, because the node was removed or is new. So this
+        // node's view of the cluster is stale.
         ErrorCode::NotFound => ErrorCode::StaleRing,
         code => code,
     };

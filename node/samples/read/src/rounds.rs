@@ -28,12 +28,13 @@ const ROUND_BYTES: usize = 8 << 20;
 /// Shards are read concurrently only after a round has waited at least this long, because shorter waits leave little to
 /// gain.
 const LONG_WAIT: Duration = Duration::from_millis(20);
-/// The minimum work per shard that justifies threads. Below it, starting and joining a thread takes longer than the
-/// read.
+/// The minimum CPU time per shard from which shards are read on several threads. Below it, starting and joining a
+/// thread takes longer than the read.
 const WORK_FOR_THREADS: Duration = Duration::from_micros(300);
 
-/// Calls `read` for each of `shards`, and yields the results in the same order. A shard that turns out to be missing
-/// yields an empty result. The iterator blocks while it reads.
+/// Calls `read` for each of `shards`, and yields the results in the same order. Shards that are already known to be
+/// missing from a partial response are skipped, and a shard that turns out to be missing yields an empty result. The
+/// iterator blocks while it reads.
 pub(crate) fn read_shards<T: Default + Send, F: Future<Output = Result<T, ApiError>>>(
     (runtime, threads): (&Handle, usize),
     (memory, session): (&Arc<QueryMemory>, &Session),
@@ -68,7 +69,7 @@ struct Rounds<I> {
     most_on_threads: usize,
     /// The memory that the results of a round on several threads may take.
     bytes_for_threads: usize,
-    /// Whether reading a shard has taken enough work to be worth a thread.
+    /// Whether the last sequential round took at least `WORK_FOR_THREADS` of CPU time per shard.
     is_much_work: bool,
 }
 

@@ -1,5 +1,5 @@
-//! The state of one query's reads. For each shard, it has the replica to ask, the index that the replica must have
-//! applied, and a report of what was read.
+//! The state of one query's reads. For each shard, it has the index that a replica must have applied, and a report of
+//! what was read.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -52,9 +52,9 @@ pub struct ShardQuery<'a> {
     pub shard: u32,
     /// A series must pass all of these matchers.
     pub matchers: &'a [Matcher],
-    /// Oldest sample, ms, inclusive.
+    /// The start of the time range in milliseconds, inclusive.
     pub start_ms: i64,
-    /// Newest sample, ms, inclusive.
+    /// The end of the time range in milliseconds, inclusive.
     pub end_ms: i64,
     /// Which labels and samples the query needs. A replica on another node considers only `newest_only`.
     pub needs: Needs<'a>,
@@ -87,7 +87,7 @@ pub struct Session {
     /// Whether the query accepts a partial result when shards can't be read.
     partial: bool,
     shards: Vec<u32>,
-    /// Why shards are missing from the response.
+    /// The shards that are missing from the response, each with the reason.
     missing: Mutex<BTreeMap<u32, String>>,
     min_applied: Mutex<BTreeMap<u32, u64>>,
     /// The reads so far, by shard and by the node that was read.
@@ -97,8 +97,8 @@ pub struct Session {
 }
 
 impl Session {
-    /// Finds out what replicas must have applied to satisfy the read level. `shards` are those that the query may
-    /// touch.
+    /// Creates a session. For a linearizable query, this gets the read index of each of `shards`, which are the shards
+    /// that the query may touch.
     pub async fn begin(
         indexes: &ReadIndexes,
         received_bytes: &Counter,
@@ -201,7 +201,8 @@ impl Session {
         self.missing.lock().contains_key(&shard)
     }
 
-    /// The result of reading a shard, or an empty one if the read failed and the query accepts partial results.
+    /// Returns the result of reading a shard. If the read failed with a retryable error before the deadline, and the
+    /// query accepts partial results, records the shard as missing and returns an empty result.
     pub fn or_missing<T: Default>(&self, shard: u32, read: Result<T, ApiError>) -> Result<T, ApiError> {
         match read {
             // An unavailable archive fails even a query that accepts partial results. All shards use the same store,

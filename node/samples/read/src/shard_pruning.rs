@@ -3,8 +3,8 @@
 use quorate_ring::{Ring, target_key, target_keys};
 use quorate_series::{Matcher, Values};
 
-/// If a selector names more targets than this, all shards are read, because the targets would be spread over most
-/// shards anyway.
+/// If a selector names more combinations of `job`, `instance` and metric name than this, all shards are read, because
+/// the combinations would be spread over most shards anyway.
 const TARGETS_MAX: usize = 64;
 
 /// Returns the shards that may hold series matching `matchers`, in ascending order. If the matchers restrict `job` and
@@ -30,7 +30,7 @@ fn matching_shards(ring: &Ring, tenant: &str, matchers: &[Matcher]) -> Option<Ve
     let mut touched = Vec::new();
     for job in jobs.iter() {
         for instance in instances.iter() {
-            // A series without job and instance is placed by its whole label set: no shard is pruned then.
+            // A series without job and instance is placed by its whole label set, so it may be in any shard.
             if job.is_empty() && instance.is_empty() {
                 return None;
             }
@@ -52,7 +52,8 @@ fn matching_shards(ring: &Ring, tenant: &str, matchers: &[Matcher]) -> Option<Ve
     Some(touched)
 }
 
-/// The only values that a label may have, if they are known.
+/// Returns the values to which the matchers restrict the label `name`, or `None` if no matcher lists its values. If
+/// several do, the shortest list is returned.
 fn fixed_values<'m>(matchers: &'m [Matcher], name: &str) -> Option<Values<'m>> {
     let values = matchers
         .iter()

@@ -138,7 +138,7 @@ impl Changing for ClusterSource {
 
     fn changed_since(&self, entries: &[(u32, u64)], window_ms: (i64, i64)) -> Option<Vec<Changed>> {
         let ask = |since: &(u32, u64)| self.reader.changed_since(&self.session, *since, window_ms);
-        // A replica's error is ignored here, because the query gets the same error when it reads.
+        // A replica's error is ignored here, because the query gets the same error when it reads the samples.
         self.runtime.block_on(try_join_all(entries.iter().map(ask))).ok()
     }
 }
@@ -199,7 +199,8 @@ impl Stored for ClusterSource {
             runtime: self.runtime.clone(),
             threads: options.threads,
             query: query.map(Arc::new),
-            // Two weeks of samples would evict the blocks that dashboards read. The fits are cached instead.
+            // Keep the history out of the block cache, where two weeks of samples would evict the blocks that
+            // dashboards read. The fits are cached instead.
             is_read_once: true,
         };
         let expr = source.query.as_ref().map_or(expr, |query| &query.expr);
@@ -289,7 +290,8 @@ async fn unless_aborted<T>(
     }
 }
 
-/// The result of a part over a shard. Empty if the shard is missing.
+/// The result of a part over a shard, or `None` if the series have to be read instead. The default, which stands for a
+/// missing shard, is an empty result.
 struct Evaluated(Option<PartAnswer>);
 
 impl Default for Evaluated {

@@ -15,7 +15,7 @@ use quorate_statistics::history::{POINT_MS, WEEK};
 /// A tenant's `max_concurrent_queries` and `max_query_range`.
 #[derive(Debug, Clone, Copy)]
 pub struct TenantLimits {
-    /// The reads that a node runs at once for the tenant.
+    /// The maximum number of reads that a node runs at once for the tenant.
     max_running: Bound,
     max_range_ms: Option<u64>,
 }
@@ -37,7 +37,8 @@ impl TenantLimits {
         }
     }
 
-    /// Waits for a permit of `queue` within the tenant's limit, which may change meanwhile.
+    /// Waits for a permit of `queue` under the tenant's `max_concurrent_queries`. A change of that limit takes effect
+    /// during the wait.
     pub async fn slot(
         view: &CurrentView,
         queue: &FairQueue,
@@ -112,8 +113,9 @@ pub(crate) fn longest_range_ms(expr: &Expr, query: DurationContext, lookback_ms:
                 steps_ms =
                     unless_pinned(steps_ms, subquery.at.is_some()).saturating_add(millis(&subquery.range));
             }
-            // Such a function reads two weeks of history, but is counted as one week. Earlier releases read only one
-            // week, and limits that were chosen for them must still admit the function.
+            // A function with a baseline, such as `anomaly_score`, reads two weeks of history, but is counted as
+            // reading one week. Earlier releases read only one week, and limits that were chosen for them must still
+            // admit the function.
             Expr::Call(call) if call.func.has_baseline() => {
                 steps_ms = steps_ms.saturating_add(WEEK as i64 * POINT_MS);
             }

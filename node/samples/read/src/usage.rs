@@ -36,7 +36,7 @@ pub enum Read {
     Selector(String),
     /// All series, as in an export.
     Everything,
-    /// A read that there was no room to record.
+    /// Stands for reads that could not be recorded for lack of room.
     Unknown,
 }
 
@@ -51,8 +51,8 @@ impl Read {
             return names.iter().map(|name| Read::Metric(name.to_owned())).collect();
         }
         let narrowing = matchers.iter().filter(|matcher| !passes_all(matcher));
-        // If there are matchers on the metric name or on `job`, only those are kept. Dashboard variables give the other
-        // labels too many values.
+        // If there are matchers on the metric name or on `job`, only those are kept. With dashboard variables, the
+        // matchers on other labels would yield too many distinct selectors.
         let is_coarse =
             |matcher: &&Matcher| [NAME, "job"].contains(&matcher.name()) && !matcher.matches_empty();
         let mut kept: Vec<Matcher> = narrowing.clone().filter(is_coarse).cloned().collect();

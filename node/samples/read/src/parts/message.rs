@@ -1,4 +1,4 @@
-//! Parts and their responses as messages.
+//! Encodes parts and their responses as gRPC messages, and decodes them.
 
 use std::sync::Arc;
 
@@ -14,14 +14,14 @@ use quorate_series::Labels;
 use super::{VERSION, VERSION_WITH_EXTENSIONS, VERSION_WITH_JOINS_AND_ABSENCE};
 use crate::columns::{Packer, Unpacker, pack_histogram, unpack_histogram};
 
-/// A message is closed once it holds this many numbers.
+/// A message is full once it holds this many numbers.
 const NUMBERS_PER_MESSAGE: usize = 64 * 1024;
 /// One native histogram takes about as much memory as this many numbers.
 const NUMBERS_PER_HISTOGRAM: usize = 10;
-/// A message is closed once it holds this many series.
+/// A message is full once it holds this many series.
 const SERIES_PER_MESSAGE: usize = 4 * 1024;
 
-/// Returns a request in which the fields that identify the part are filled in.
+/// Returns a request with the fields that identify the part. The other fields have their defaults.
 pub(crate) fn request(query: &ParsedQuery, spec: &PartSpec, version: u32) -> EvaluatePartRequest {
     let (query_start_ms, query_end_ms, query_step_ms) = spec.query_times;
     EvaluatePartRequest {
@@ -108,7 +108,7 @@ impl Writer {
         Some(std::mem::take(&mut self.message))
     }
 
-    /// Returns the last message. The caller still has to fill in where the series were read.
+    /// Returns the last message. The caller still has to fill in the replica's applied indexes and staleness.
     pub(crate) fn end(mut self, end: PartEnd) -> EvaluatePartResponse {
         let annotations = |all: Vec<Annotation>| {
             let one = |annotation: Annotation| PartAnnotation {

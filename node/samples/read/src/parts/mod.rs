@@ -23,8 +23,9 @@ pub(super) use client::at_node;
 pub(super) use evaluate::{ReplicaSource, evaluate, here};
 pub(super) use receiver::unpack_fetched;
 
-/// The version of the protocol for parts. It covers the numbering of expressions, the states of aggregations, which
-/// labels remain, and how functions use start timestamps. A node with another version sends samples instead.
+/// The version of the push-down protocol. It covers the numbering of expressions, the states of aggregations, which
+/// labels remain, and how functions use start timestamps. A node that doesn't know a request's version sends samples
+/// instead of a result.
 pub(super) const VERSION: u32 = 3;
 /// The protocol version for a query that calls Quorate's own functions. A node that knows only [`VERSION`] can't parse
 /// such a query.

@@ -18,7 +18,8 @@ use crate::session::Session;
 use crate::shard_pruning::shards_of;
 use crate::tier::Tier;
 
-/// The exemplars of series that any set of matchers selects, by series in order of labels.
+/// Returns the exemplars of the series that match at least one set of matchers. They are grouped by series, and the
+/// series are sorted by labels.
 pub(super) async fn exemplars(
     queries: &Queries,
     caller: Caller,
@@ -108,8 +109,8 @@ async fn read(
     run_blocking(permit, deadline, move |abort| {
         let mut all = ShardExtras::default();
         let read = |shard| reader.read_extras(&session, shard, &query);
-        // All results are kept anyway, so reading many shards concurrently takes no extra memory, and their size is
-        // given as 0.
+        // The closure reports a size of 0 for each result. All results are kept anyway, so reading many shards
+        // concurrently takes no extra memory.
         for found in read_shards(
             (&runtime, 1),
             (reader.memory(), &session),

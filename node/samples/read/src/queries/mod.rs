@@ -83,7 +83,7 @@ impl QueryLimits {
     }
 }
 
-/// Serves queries. Clones share everything.
+/// Serves queries. Clones share the same state.
 #[derive(Clone)]
 pub struct Queries {
     reader: Arc<Reader>,
@@ -91,7 +91,7 @@ pub struct Queries {
     /// Whether the reads are the node's own. Such reads have a separate queue, and tenants' limits don't apply to them.
     is_internal: bool,
     activity: Activity,
-    /// `None` if reads don't count as uses of a metric.
+    /// The record of which metrics are read, or `None` if reads don't count as uses of a metric.
     usage: Option<Arc<Usage>>,
     cores: usize,
     /// `None` if the query cache is disabled.
@@ -148,7 +148,7 @@ impl Queries {
         self.limits
     }
 
-    /// Reads shards.
+    /// Returns the reader of shards.
     pub(super) fn reader(&self) -> &Arc<Reader> {
         &self.reader
     }

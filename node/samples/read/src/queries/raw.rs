@@ -1,4 +1,4 @@
-//! Samples as they are stored, for remote read, federation and gRPC: as one response, or as a stream of parts.
+//! Reads raw samples for remote read, federation and gRPC, either as one response or as a stream of parts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -110,7 +110,7 @@ async fn read_parts(
     .await
 }
 
-/// Waits for a permit, and opens a session that needs every shard.
+/// Waits for a permit, and opens a session that allows no partial response.
 async fn begin(
     queries: &Queries,
     caller: &Caller,
@@ -151,8 +151,8 @@ async fn begin(
     Ok((permit, deadline, source))
 }
 
-/// Reads the series that any set of matchers selects, shard by shard, each once. Stops after the shard
-/// that completes `params.scope`.
+/// Reads the series that any set of matchers selects, shard by shard, and passes each series to `take` once. With
+/// `RawScope::FirstPart`, stops after the shard that yields enough samples for one part.
 fn each_series(
     source: &ClusterSource,
     params: &RawParams,

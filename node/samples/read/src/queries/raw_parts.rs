@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use crate::activity::aborted;
 
-/// Collects series, and sends them when there are enough for a part. Blocks while too many parts wait.
+/// Collects series, and sends them when there are enough for a part. Blocks while the channel to the client is full.
 pub(super) struct PartSender {
     out: mpsc::Sender<Result<RawPart, ApiError>>,
     runtime: Handle,

@@ -98,7 +98,7 @@ impl RuleQueries for Queries {
     }
 }
 
-/// What the rules of one call share. Its methods block.
+/// The state that the rules of one call of `evaluate_all` share. Its methods block.
 struct Evaluation<'a> {
     reader: Arc<Reader>,
     view: Arc<View>,
@@ -151,7 +151,8 @@ impl Evaluation<'_> {
         planner.plan(rules)
     }
 
-    /// Evaluates a rule, which asks the shards for the parts that `fetched` lacks.
+    /// Evaluates a rule, which asks the shards for the parts that `fetched` lacks. If the rule runs out of time but
+    /// makes progress in fitting series, it is evaluated again, until `fit_until`.
     fn one(&self, rule: &RuleQuery, mut fetched: Fetched) -> Result<RuleQueryResult, ApiError> {
         let started = Instant::now();
         loop {
@@ -212,8 +213,8 @@ fn evaluate(
     match evaluated {
         Ok(evaluated) => Ok(Ok(evaluated.value)),
         Err(error) if error.code == ErrorCode::Canceled => Err(error),
-        // This counts as a failure of the rule, and isn't retried. Retries would hold up the other rules of the group
-        // for as long as the store is unavailable.
+        // An unavailable archive counts as a failure of the rule, and isn't retried. Retries would hold up the other
+        // rules of the group for as long as the store is unavailable.
         Err(error) if error.code == ErrorCode::ArchiveUnavailable => Ok(Err(error)),
         // A retryable error means that the cluster can't answer, so it is the outer error. But if the rule's time is
         // up, the rule has failed: it would time out again, and retries would hold up its group for ever.

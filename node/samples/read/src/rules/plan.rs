@@ -53,7 +53,7 @@ pub(super) struct PlannedPart {
 
 /// Plans batches.
 pub(super) struct Planner<'a> {
-    /// A source like those of the rules. None of its series are read.
+    /// A source with the same properties as the sources that the rules will use. None of its series are read.
     pub(super) source: &'a dyn Source,
     /// Returns the shards that a part reads, or `None` if the part isn't pushed down.
     pub(super) shards_of: &'a (dyn Fn(&Expr) -> Option<Vec<u32>> + Sync),

@@ -1,4 +1,4 @@
-//! What has changed in a replica, for another node.
+//! Serves another node's request for the changes in a replica.
 
 use std::time::{Duration, Instant};
 

@@ -15,7 +15,7 @@ use crate::memory::Purpose;
 use crate::reader::Reader;
 use crate::replica_request::level_asked;
 
-/// A message is closed once its items take this many bytes.
+/// A message is full once its items take this many bytes.
 const MESSAGE_BYTES: usize = 256 << 10;
 
 /// Serves a peer's request for a list, in messages of bounded size.

@@ -21,11 +21,11 @@ use crate::remote::shard_series;
 use crate::replica_request::level_asked;
 use crate::tier::Tier;
 
-/// A message is closed once it holds this many samples.
+/// A message is full once it holds this many samples.
 const SAMPLES_PER_MESSAGE: usize = 64 * 1024;
 /// One native histogram takes about as much memory as this many samples.
 const SAMPLES_PER_HISTOGRAM: usize = 10;
-/// A message is closed once it holds this many series.
+/// A message is full once it holds this many series.
 const SERIES_PER_MESSAGE: usize = 4 * 1024;
 
 /// Serves a peer's read, in messages of bounded size.

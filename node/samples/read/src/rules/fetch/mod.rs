@@ -40,7 +40,8 @@ impl FetchedBatch {
         self.by_rule.remove(&rule).unwrap_or_default()
     }
 
-    /// Adds one shard's results for `parts`, unless they exceed the shard's share or the node has no memory for them.
+    /// Adds one shard's results for `parts`, unless they exceed the shard's share of the batch's memory, or the node
+    /// has no memory for them.
     fn add(&mut self, batch: &ShardBatch, parts: &[&PlannedPart], response: ShardResponse) {
         let shard = batch.shard;
         let node = response.node;
@@ -137,7 +138,8 @@ impl<'a> Fetcher<'a> {
         fetched
     }
 
-    /// Asks one replica. No failure is reported to the router, because even a healthy node can exceed the short timeout
+    /// Asks one replica for a batch. Returns `None` if `begin_until` has passed, if no replica is left to ask, or if
+    /// the call fails. No failure is reported to the router, because even a healthy node can exceed the short timeout
     /// of a batch. Nodes that have really failed are detected later, when the rules ask for their parts separately.
     async fn ask_a_replica(
         &self,

@@ -1,4 +1,4 @@
-//! Fetches batches from scripted replicas, at a node that holds none itself.
+//! Fetches batches from scripted replicas, on a node that holds no replica itself.
 
 use std::cell::RefCell;
 use std::future::{pending, ready};
