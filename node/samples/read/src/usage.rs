@@ -108,14 +108,14 @@ fn passes_all(matcher: &Matcher) -> bool {
     }
 }
 
-/// The last read of something by a tenant.
+/// The last time that a tenant read a metric or a selector.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LastRead {
     /// The tenant.
     pub tenant: Arc<str>,
     /// What the tenant read.
     pub read: Read,
-    /// Unix milliseconds.
+    /// The time of the read, in Unix milliseconds.
     pub time_ms: i64,
 }
 
@@ -170,8 +170,9 @@ impl Usage {
         }
     }
 
-    /// Records a listing of series or labels, but only if its selector names a metric. The listings of dashboard
-    /// variables name a metric, and depend on it. Other listings only browse, so they don't count as a use.
+    /// Records a listing of series or labels, but only if its selector names a metric. Such listings come from
+    /// dashboard variables, which depend on the metric. Other listings come from users who browse, so they don't count
+    /// as a use.
     pub(crate) fn note_listing(&self, tenant: &Arc<str>, sets: &[Vec<Matcher>]) {
         let is_named = |set: &&Vec<Matcher>| {
             set.iter()
@@ -222,7 +223,7 @@ impl Usage {
         self.tenants.lock().max_entries = Some(max_entries);
     }
 
-    /// The last time at which there was no room for a tenant, in Unix milliseconds.
+    /// Returns the last time at which a read was not recorded because `MAX_TENANTS` was reached, in Unix milliseconds.
     pub fn overflow_ms(&self) -> Option<i64> {
         self.tenants.lock().overflow_ms
     }
@@ -232,7 +233,8 @@ impl Usage {
         self.added.notified().await;
     }
 
-    /// The reads that are not stored yet. Those with a text of more than `max_text_bytes` become [`Read::Unknown`].
+    /// Returns the reads that are not stored as series yet. Reads with a text of more than `max_text_bytes` are
+    /// replaced by [`Read::Unknown`].
     pub fn unstored(&self, max_text_bytes: usize) -> Vec<LastRead> {
         let mut unstored = Vec::new();
         for (tenant, own) in &mut self.tenants.lock().by_name {

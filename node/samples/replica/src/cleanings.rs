@@ -23,7 +23,7 @@ struct Progress {
     error: Option<CleaningError>,
 }
 
-/// Connects the callers with the compaction task.
+/// Passes the requests for cleaning to the compaction task, and its results back to the callers.
 #[derive(Debug, Default)]
 pub(crate) struct Cleanings {
     progress: watch::Sender<Progress>,

@@ -1,6 +1,6 @@
 //! The steps of a flush and of a merge. First, rows are written that nothing refers to yet. Then the shard's meta row
-//! is synced, which makes the new rows take effect. Finally, the log entries that the new rows have made superfluous
-//! are purged.
+//! is synced, which makes the new rows take effect. Finally, the log entries whose data is now in those rows are
+//! purged.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -50,7 +50,8 @@ pub async fn swap<R: AsyncRuntime>(
     Ok(make_durable(shard, pending, log).await?.is_some())
 }
 
-/// Writes the row of a flush or a merge with the log's next batch, then makes the result visible to readers.
+/// Writes the meta row of a flush or a merge with the log's next batch, and then makes the result visible to readers.
+/// Returns the index up to which the shard is durable, or `None` if the process is stopping.
 async fn make_durable<R: AsyncRuntime>(
     shard: &Arc<Shard>,
     pending: PendingFlush,
@@ -95,11 +96,11 @@ pub async fn flush_replica(replica: &ShardReplica, log: &RaftLog) -> Result<Opti
     Ok(index)
 }
 
-/// Ends the flush of a group of any kind: purges its log, except for the last [`KEEP_ENTRIES`] flushed entries. If the
+/// Purges the log of a group of any kind after a flush, except for the last [`KEEP_ENTRIES`] flushed entries. If the
 /// flush failed, this ends the process, because without flushes the log would grow without bound.
 pub async fn purge_after_flush(group: &Group, flushed: Result<Option<u64>, impl Display>) {
     let index = flushed.unwrap_or_else(|error| {
-        // A panic with a backtrace would not help: the cause is the disk, and the message names it.
+        // Abort without a panic. A backtrace would not help, because the cause is the disk, and the message names it.
         tracing::error!(group = group.group(), %error, "a flush failed; stopping so that nothing is lost");
         std::process::abort()
     });
@@ -108,7 +109,8 @@ pub async fn purge_after_flush(group: &Group, flushed: Result<Option<u64>, impl 
     }
 }
 
-/// Purges all flushed entries, including those that are normally kept, because they may hold deleted samples.
+/// Purges the flushed entries except for the last one. This includes the `KEEP_ENTRIES` that are normally kept, because
+/// they may hold deleted samples.
 pub(crate) async fn purge_flushed(replica: &ShardReplica) {
     let flushed = replica.storage().durable().position.map_or(0, |at| at.index);
     purge_through(replica.group(), flushed.saturating_sub(1)).await;
@@ -124,7 +126,7 @@ pub async fn purge_through(group: &Group, index: u64) {
         .map(Option::unwrap_or_default);
     if let Some(upto) = purge(group, matched.fold(index, u64::min)).await {
         let is_done = |status: &GroupStatus| status.purged.is_some_and(|purged| purged.index >= upto);
-        // If the purge takes longer, the timer that reclaims log space frees it later.
+        // A timeout is ignored. If the purge takes longer, the timer that reclaims log space frees the space later.
         let _ = group.wait_for("the purge", PURGE_WAIT, is_done).await;
     }
 }
@@ -150,7 +152,7 @@ fn done<T>(result: std::io::Result<Result<T, StorageError>>) -> Result<T, Storag
     match result {
         Ok(result) => result,
         // The task has either panicked or been cancelled. A panic aborts the process through the panic hook, so this
-        // can only be a cancellation at shutdown.
+        // can only be a cancellation at shutdown. The operation has no result to return, so abort.
         Err(_) => std::process::abort(),
     }
 }

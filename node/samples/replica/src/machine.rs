@@ -32,7 +32,7 @@ pub trait Observer: Send + Sync + 'static {
     fn install_ends(&self) {}
 }
 
-/// Bytes of the entries that were applied since the last flush: what a restart would replay.
+/// The bytes of the entries that were applied since the last flush. A restart would replay these entries.
 #[derive(Debug, Default)]
 pub struct Unflushed(AtomicU64);
 

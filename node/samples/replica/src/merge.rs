@@ -1,5 +1,5 @@
-//! Compaction: merges flushed generations, and rewrites them without deleted samples. It works in the background on one
-//! shard at a time, at a bounded rate.
+//! Compaction: merges flushed blocks, and rewrites them without deleted samples. It works in the background on one
+//! shard at a time, at a bounded rate. For *passes*, see the module `passes`.
 
 use std::io;
 use std::sync::Arc;
@@ -19,8 +19,8 @@ use super::{RaftLog, Resources, ShardReplica, Shards};
 /// The maximum number of index flushes per replica in one pass, so that the pass ends even if deletions keep coming.
 /// One flush removes up to a quarter of a million deleted series from the index.
 const INDEX_FLUSHES_MAX: u32 = 1_000;
-/// After an ordinary merge has failed, no other ordinary merge begins for this long. A retry would probably fail too,
-/// and each attempt may fill the disk.
+/// After an ordinary merge (one that isn't part of a pass) has failed, no other ordinary merge begins for this long. A
+/// retry would probably fail too, and each attempt may fill the disk.
 const FAILURE_PAUSE: Duration = Duration::from_secs(60);
 
 /// What merges did since the start of the process.
@@ -57,7 +57,7 @@ impl CompactionStats {
     }
 }
 
-/// The disk space that purged entries of a node's logs still take.
+/// Frees the disk space that the purged entries of a node's logs still take.
 pub trait LogSpace: Send + Sync {
     /// Closes the journal's current segment, so that everything that was written so far can be removed after it is
     /// purged.

@@ -19,15 +19,15 @@ const UNTHROTTLED_BYTES: u64 = MAX_TOMBSTONE_BYTES / 2;
 const CONTINUOUS_BYTES: u64 = MAX_TOMBSTONE_BYTES / 16;
 /// Once there is work, a background pass normally waits at least this long, so that it covers further deletions too.
 const GATHER: Duration = Duration::from_secs(5);
-/// The pause after a pass is the duration of the pass times this factor. The pause is at least [`MIN_PAUSE`], and at
-/// most the flush interval.
+/// The pause after a pass is the duration of the pass times this factor. It is raised to [`MIN_PAUSE`], and then capped
+/// at the flush interval.
 const PAUSE_FACTOR: u32 = 10;
 const MIN_PAUSE: Duration = Duration::from_secs(30);
 
 /// What a pass does next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Flush a replica and list its days.
+    /// Flush a replica, and queue the steps for its days that have to be rewritten.
     List(ReplicaId),
     /// Rewrite one day of a replica.
     Rewrite(ReplicaId, i64),
@@ -55,7 +55,8 @@ pub(crate) struct Pass {
 pub(crate) struct Backlog {
     pub(crate) replica: ReplicaId,
     pub(crate) tombstone_bytes: u64,
-    /// Whether the replica has tombstones, labels of deleted series, or days that are older than a tenant's retention.
+    /// Whether the replica needs a pass, because it has tombstones, labels of deleted series, or days that are older
+    /// than a tenant's retention.
     pub(crate) waits: bool,
 }
 
@@ -155,8 +156,8 @@ impl Passes {
     }
 
     /// Whether to compact a replica that has `bytes` of samples left. A replica is compacted on request, or when it has
-    /// shrunk by a quarter. It isn't compacted more often because a compaction rewrites all of its labels, and makes
-    /// any offline replica need a snapshot.
+    /// shrunk by more than a quarter. It isn't compacted more often, because a compaction rewrites all of its labels,
+    /// and purges its log, so that any offline replica needs a snapshot.
     pub(crate) fn compacts(&mut self, replica: ReplicaId, bytes: u64) -> bool {
         let fullest = self.fullest.get(&replica).copied().unwrap_or_default();
         let compacts = self.is_requested() || bytes < fullest - fullest / 4;

@@ -26,7 +26,7 @@ pub trait Resources: Send + Sync {
     free_bytes >> 20
 )]
 pub struct NoSpaceToFlush {
-    /// What the flush may write, with a margin for the journal.
+    /// The bytes that the flush may write, with a margin for the journal.
     pub needed_bytes: u64,
     /// The free space that other flushes haven't claimed.
     pub free_bytes: u64,

@@ -22,7 +22,7 @@ use super::{CompactionStats, RaftLog, Shards};
 pub struct FlushPolicy {
     /// Longest time between two flushes of a shard that takes writes.
     pub interval: Duration,
-    /// Log bytes after which a shard is flushed before its time.
+    /// The bytes of unflushed entries at which a shard is flushed before `interval` has passed.
     pub log_bytes: u64,
     /// The maximum number of encoded bytes that merges read per second.
     pub compaction_rate: u64,
@@ -70,7 +70,7 @@ pub async fn run_flushes(
         let max_log_bytes = policy.log_bytes.min(resources.max_log_bytes());
         let count = u32::try_from(all.len()).unwrap_or(u32::MAX).max(1);
         for (position, replica) in (0u32..).zip(&all) {
-            // Staggered: shard i of n starts its first interval i/n of an interval late.
+            // Stagger the flushes: the first interval of shard i of n starts i/n of an interval late.
             let offset = policy.interval * position / count;
             let since = *last.entry(replica.replica()).or_insert(started + offset);
             let due = since.elapsed() >= policy.interval || replica.unflushed_bytes() >= max_log_bytes;

@@ -45,7 +45,7 @@ impl ShardReplica {
         })
     }
 
-    /// Bytes of entries applied since the last flush: what a restart would replay.
+    /// Returns the bytes of the entries that were applied since the last flush. A restart would replay these entries.
     pub fn unflushed_bytes(&self) -> u64 {
         self.unflushed.bytes()
     }
@@ -123,7 +123,7 @@ impl Shards {
         self.open.write().remove(&(shard, replica));
     }
 
-    /// The local replica of a shard.
+    /// Returns the local replica of a shard. If there are two, this is the one that is leaving.
     pub fn get(&self, shard: u32) -> Option<Arc<ShardReplica>> {
         let open = self.open.read();
         let mut replicas = open.range((shard, ReplicaId::MIN)..=(shard, ReplicaId::MAX));
@@ -135,14 +135,14 @@ impl Shards {
         self.open.read().get(&(shard, replica)).cloned()
     }
 
-    /// The local replica of every shard, by shard.
+    /// Returns one local replica of each shard, sorted by shard. Successors are left out.
     pub fn all(&self) -> Vec<Arc<ShardReplica>> {
         let mut all = self.with_successors();
         all.dedup_by_key(|replica| replica.id());
         all
     }
 
-    /// Every open replica, by shard and id.
+    /// Returns every open replica, including successors, sorted by shard and id.
     pub fn with_successors(&self) -> Vec<Arc<ShardReplica>> {
         self.open.read().values().cloned().collect()
     }
@@ -159,8 +159,8 @@ impl Shards {
         self.requests.notify_one();
     }
 
-    /// Removes from the disk, at full speed, the samples that any replica has deleted so far, and those that tenants'
-    /// retentions hide. The work continues if the caller gives up.
+    /// Removes samples from the disk at full speed: those that have been deleted from any replica so far, and those
+    /// that tenants' retentions hide. The work continues if the caller gives up.
     pub async fn clean(&self) -> Result<(), CleaningError> {
         self.cleanings.request().await
     }

@@ -14,8 +14,8 @@ use quorate_raft_log::{GroupStatus, Role};
 use quorate_replica::decode_outcome;
 use quorate_storage::{PartOutcome, check_part, encode_write_entry};
 
-/// The maximum size of a part with a node's own metrics that is stored even if its shard has no room. Such parts
-/// usually take a few tens of KiB. A larger part is admitted by the same rules as any other part.
+/// The maximum size of a part with a node's own metrics that is stored even while `Room` reports a shortage for its
+/// shard. Such parts usually take a few tens of KiB. A larger part is admitted by the same rules as any other part.
 const MAX_OWN_PART_BYTES: usize = 1 << 20;
 
 /// Where the samples of a write come from.
@@ -76,7 +76,7 @@ impl Batchers {
         self.batchers.submit(replica, part).await
     }
 
-    /// Returns the number of parts that wait for a shard.
+    /// Returns the number of parts that are queued for a shard.
     pub fn depth(&self, shard: u32) -> usize {
         self.batchers.depth(shard)
     }

@@ -34,7 +34,8 @@ pub struct ShardCommands {
 }
 
 impl ShardCommands {
-    /// `gate` timestamps what is proposed here, and `quotas` asks the meta group for quota.
+    /// Creates the service. `gate` provides the timestamps of the entries that are proposed here, and `quotas` asks the
+    /// meta group for quota.
     pub fn new(
         shards: Arc<Shards>,
         leaders: Arc<Leaders>,

@@ -1,5 +1,5 @@
-//! Metric families whose metadata was stored recently. Remote write 2.0 sends metadata with every series, but it is
-//! enough to store it occasionally, as happens with remote write 1.0.
+//! Remembers the metric families whose metadata was stored recently. Remote write 2.0 sends metadata with every series,
+//! but it is enough to store it occasionally, which is how often remote write 1.0 sends it.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of families in each half of the set, `young` and `old`.
 const MAX_FAMILIES: usize = 100_000;
 
-/// An expiring set of metric families, by hash of tenant and name.
+/// An expiring set of metric families. Each is identified by a hash of its tenant and its name.
 pub struct DescribedFamilies {
     state: RwLock<State>,
 }
@@ -50,7 +50,7 @@ impl DescribedFamilies {
         parking_lot::RwLockWriteGuard::downgrade(state)
     }
 
-    /// Remembers families whose description is stored.
+    /// Remembers families whose metadata has been stored.
     pub(super) fn insert(&self, families: HashSet<u128>, now: Instant) {
         if families.is_empty() {
             return;

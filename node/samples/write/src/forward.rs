@@ -1,5 +1,5 @@
-//! Sends parts to the leaders on other nodes: one long-lived stream for each peer, pipelined, replies
-//! in any order.
+//! Sends parts to the leaders on other nodes. Each peer has one long-lived stream, on which requests are pipelined, and
+//! replies arrive in any order.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ use super::{Committed, Origin};
 /// The maximum number of messages that are queued for one peer's stream.
 const STREAM_QUEUE: usize = 256;
 
-/// Streams to all peers, opened at first use and again after a failure.
+/// The streams to all peers. Each is opened on first use, and reopened after a failure.
 pub struct Forwarder(Exchanges<ForwardRequest, ForwardResponse>);
 
 impl Forwarder {

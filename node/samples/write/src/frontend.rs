@@ -24,7 +24,8 @@ pub struct WriteFrontend {
 }
 
 impl WriteFrontend {
-    /// Creates a frontend for `path` that refuses writes while there is no `room`. `observer` records the metrics.
+    /// Creates a frontend for `path` that refuses writes while `room` reports a shortage. `observer` records the
+    /// metrics.
     pub fn new(path: WritePath, observer: Arc<dyn WriteObserver>, room: Arc<Room>) -> WriteFrontend {
         WriteFrontend {
             path,

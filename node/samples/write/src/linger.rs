@@ -10,13 +10,13 @@ use quorate_cluster::groups::BatchLimits;
 use quorate_ingest::Pace;
 use quorate_runtime::{unix_time, until_multiple};
 
-/// A write waits only if its sender has been idle for at least this factor times the longest wait. If the wait slows a
-/// sender down, the sender's idle time becomes shorter than that, and so its writes stop waiting.
+/// A write waits only if its sender has been idle for at least this many times as long as the write may have to wait.
+/// If the wait slows a sender down, the sender's idle time falls below that threshold, and so its writes stop waiting.
 const IDLE_FACTOR: u32 = 5;
 /// Background writes wait for at most `write.idle_linger` times this factor.
 const BACKGROUND_FACTOR: u32 = 5;
 
-/// Decides how long a write waits for others.
+/// Decides how long a write waits for other writes.
 #[derive(Debug, Clone, Copy)]
 pub struct IdleLinger {
     longest: Duration,

@@ -23,7 +23,7 @@ const RECLAIM_TIMEOUT: Duration = Duration::from_secs(3);
 /// How many times a request may reclaim quota and then lose it to other requests. After that, the request fails and its
 /// sender has to retry.
 const MAX_RECLAIMS: u32 = 8;
-/// The initial interval for polling a condition that has no notification.
+/// The interval at which `give_back` checks whether a waiting write has used its reserved quota.
 const PAUSE: Duration = Duration::from_millis(4);
 /// The pauses between two searches for unused quota.
 const RECLAIM_PAUSES: Backoff = Backoff::new(Duration::from_millis(8), Duration::from_secs(1));
@@ -78,8 +78,8 @@ impl Quotas {
         }
     }
 
-    /// Builds a request that asks for no additional quota, with the quota epoch that this node knows. The request only
-    /// makes a shard report its current quota to the meta group.
+    /// Builds a request that asks for no additional quota, with the quota epoch that this node knows. Such a request
+    /// only makes a shard report its current quota to the meta group.
     pub(super) fn request(&self, tenant: &str) -> Result<QuotaRequest, ApiError> {
         Ok(QuotaRequest {
             tenant: tenant.to_owned(),
@@ -182,8 +182,8 @@ impl Quotas {
                 demand.reserve(active.saturating_add(wanted));
                 let awaited = self.lease(replica, tenant, held, missing).await?;
                 if !awaited.is_empty() {
-                    // These requests ask for no quota, so they don't lock `turn`. Shards can therefore wait for each
-                    // other without deadlock.
+                    // These requests ask for no quota, so they don't lock `turn` at the other shards. Shards can
+                    // therefore wait for each other without deadlock.
                     let request = self.request(tenant)?;
                     let reports = awaited.iter().map(|other| ask(*other, request.clone(), deadline));
                     join_all(reports)
@@ -294,8 +294,9 @@ impl Quotas {
         }
     }
 
-    /// Returns a tenant's quota according to the shard's log, in the epoch of `view`. If the tenant has none, the quota
-    /// is set to its current number of series, so that the reported number stays valid.
+    /// Returns a tenant's quota according to the shard's log, in the epoch of `view`. If the tenant has no quota in
+    /// that epoch yet, one is proposed first, which equals its current number of series. So the number that is reported
+    /// to the meta group stays valid.
     async fn held(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<HeldQuota, ApiError> {
         let epoch = view.quota_epoch();
         if let Some(held) = replica.storage().held_quota(tenant, epoch) {
@@ -338,7 +339,7 @@ impl Quotas {
         }
     }
 
-    /// Puts a grant into the shard's log, unless the shard has it.
+    /// Proposes a grant to the shard's log, unless the shard already holds at least that grant.
     async fn put(
         &self,
         replica: &ShardReplica,

@@ -70,7 +70,7 @@ pub struct WriteOptions {
     pub request_limits: DecodeLimits,
     /// Whether start timestamps are stored.
     pub starts: bool,
-    /// How long writes wait for others.
+    /// Decides how long a write waits for other writes.
     pub linger: IdleLinger,
 }
 
@@ -301,7 +301,7 @@ impl WritePath {
                     report_rejection(&mut outcome.report.rejections, rejection, view, placer.tenant);
                 }
             }
-            // The unknown ids are in ascending order.
+            // The unknown ids are in ascending order, so they can be searched by bisection.
             let unknown = &committed.outcome.unknown_ids;
             if unknown.is_empty() && !more_quota {
                 continue;

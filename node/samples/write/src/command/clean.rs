@@ -108,7 +108,8 @@ impl ShardCommands {
         }
     }
 
-    /// Deletes expired samples on a shard. Returns the index of an entry that follows all deletions so far.
+    /// Deletes a tenant's expired samples on a shard. Returns the index of a log entry that comes after all deletions
+    /// so far.
     async fn delete_expired(
         &self,
         current: &CurrentView,
@@ -216,7 +217,8 @@ impl ShardCommands {
         cleaned.unwrap_or_else(|_| Err(ApiError::new(ErrorCode::Timeout, "the time is over")))
     }
 
-    /// Removes deleted samples from this node's disk, once its replicas have applied the entries that the request names.
+    /// Waits for this node's replicas to apply the entries that the request names, and then removes deleted samples
+    /// from the disk. The response lists the shards whose replica didn't apply its entry in time.
     pub async fn clean_here(
         &self,
         request: CleanTombstonesRequest,

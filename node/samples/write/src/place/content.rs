@@ -1,4 +1,4 @@
-//! The content of a piece of a series, and how it is added to a part.
+//! The content of a piece of a series (see the module `split`), and how it is added to a part.
 
 use quorate_ingest::SeriesRef;
 use quorate_series::{Exemplar, Histogram};

@@ -82,8 +82,9 @@ impl Placer<'_> {
 
     /// Returns the length of the interval that a delta covers, or 0 if `delta_starts` is off.
     ///
-    /// Without a usable start time the length is 1 ms, so that the zero of a new sum comes right before the delta. A
-    /// series of a request has at most one start, because OpenTelemetry gives each point its own series.
+    /// Without a usable start time the length is 1 ms, so that a new sum begins with a zero right before the delta.
+    /// Only the first start timestamp is used: a series in a request has at most one, because each OpenTelemetry point
+    /// gets its own series in the request.
     fn interval_ms(&self, source: &Source<'_>, timestamp_ms: i64) -> u32 {
         if !self.delta_starts {
             return 0;

@@ -18,8 +18,7 @@ const MAX_EXEMPLAR_CHARS: usize = 128;
 pub struct InvalidExtras {
     /// Exemplars whose labels are too long or invalid, and exemplars of a series whose labels were refused.
     pub exemplars: u64,
-    /// Descriptions of metric families that have no family name, are not valid UTF-8, or whose name and unit are too
-    /// long.
+    /// Metadata entries that have no family name, are not valid UTF-8, or whose name and unit are too long.
     pub metadata: u64,
 }
 
@@ -53,7 +52,7 @@ pub(super) fn add_exemplars(exemplars: &[Exemplar], name: Name, builder: &mut Pa
     }
 }
 
-/// The labels of an exemplar, if they are fit to be stored.
+/// Returns the labels of an exemplar, or `None` if they are invalid or too long.
 fn labels_of<'a>(sent: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Option<Labels> {
     let mut pairs = Vec::new();
     let mut chars = 0;
@@ -69,7 +68,8 @@ fn labels_of<'a>(sent: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Option<Lab
     Labels::from_pairs(pairs).ok()
 }
 
-/// The name and the metadata of a metric family, shortened to what is kept. `None` if nothing of it can be kept.
+/// Returns the name and the metadata of a metric family, with the help text truncated to fit `MAX_METADATA_BYTES`.
+/// Returns `None` if the name is empty, a text is not UTF-8, or the name and the unit alone are too long.
 pub(super) fn metadata_of<'a>(sent: &MetadataRef<'a>) -> Option<(&'a str, Metadata)> {
     let text = |bytes: &'a [u8]| std::str::from_utf8(bytes).ok();
     let family = text(sent.family)?;

@@ -105,7 +105,8 @@ fn to_stored(sent: &HistogramRef<'_>) -> Result<Histogram, BadHistogram> {
         };
         spans.iter().map(span).collect()
     };
-    // These schemas are finer than any that is stored. Prometheus lowers their resolution instead of refusing them.
+    // Schemas above `MAX_SCHEMA` are finer than any that is stored. As in Prometheus, their resolution is lowered, and
+    // they are not refused.
     let finer = (MAX_SCHEMA + 1..=FINEST_SCHEMA).contains(&sent.schema);
     let mut histogram = Histogram {
         counter_reset_hint: u8::try_from(sent.reset_hint)

@@ -29,13 +29,13 @@ use extras::metadata_of;
 use order::Rounds;
 use split::{PartSplitter, Piece};
 
-/// What placing needs to know of the node.
+/// Divides requests into parts, and holds the state of the node that this needs.
 pub struct Placer<'a> {
-    /// Which shard has a series.
+    /// The ring, which says which shard has a series.
     pub ring: &'a Ring,
-    /// Local replicas, for ids of series that the cache lacks.
+    /// The local replicas, in which the ids of series that the cache lacks are looked up.
     pub shards: &'a Shards,
-    /// Ids by hash of raw label bytes.
+    /// The ids of series, keyed by a hash of their raw label bytes.
     pub cache: &'a SeriesCache,
     /// Makes the cache's keys.
     pub hasher: &'a CacheHasher,
@@ -60,7 +60,7 @@ pub struct Placed {
     pub key: u128,
     /// How the part refers to the series.
     pub name: Name,
-    /// Which items of the series the part has.
+    /// The range of the series' items that is in the part.
     piece: Piece,
 }
 
@@ -114,7 +114,7 @@ struct Source<'a> {
     content: Content<'a>,
 }
 
-/// Why the labels of a series are refused: the reason, and the text for its sender.
+/// Why the labels of a series are refused: the name of the reason, and a message for the sender.
 struct BadLabels(&'static str, String);
 
 impl From<SeriesError> for BadLabels {
@@ -263,7 +263,7 @@ impl Placer<'_> {
         if batch.metadata_repeats() && !due.is_empty() {
             let lately = self.described.at(Instant::now());
             due.retain(|sent| {
-                // Rotated, so that the hashes of a tenant and a family with the same name don't cancel out.
+                // The salt is rotated, so that the hashes of a tenant and a family with the same name don't cancel out.
                 let family = self.hasher.hash(sent.family) ^ salt.rotate_left(1);
                 !lately.contains(family) && request.described.insert(family)
             });
@@ -396,7 +396,8 @@ fn companion_bytes(canonical: &[u8], (name, value): (&str, &str)) -> usize {
     canonical.len() + name.len() + value.len() + 2
 }
 
-/// Adds to the refusals of a request.
+/// Counts `samples` as refused for `reason`. `first` builds the message, and is called only for the first refusal with
+/// that reason.
 pub(super) fn refuse(
     refused: &mut Vec<Refused>,
     reason: &'static str,

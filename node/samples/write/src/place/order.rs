@@ -1,8 +1,8 @@
 //! Keeps the order of a series that has both numbers (float samples) and histograms in one request.
 //!
 //! A shard applies all numbers of a part before the part's histograms. A stale marker is a number, so it would overtake
-//! the histograms that it ends, and those histograms would be out of order. So a number that follows a histogram of its
-//! series goes into a later part.
+//! the histograms that precede it, and those histograms would then be out of order. So a number that follows a
+//! histogram of its series goes into a later part.
 
 use std::ops::Range;
 
@@ -12,8 +12,8 @@ use quorate_ingest::SeriesRef;
 use super::ShardPart;
 use super::split::{PartSplitter, Piece};
 
-/// The maximum number of rounds of a request. Each round costs a commit. If a series alternates between numbers and
-/// histograms more often than this, its remaining numbers are applied before its remaining histograms.
+/// The maximum number of rounds of a request (see `Rounds`). Each round costs a commit. If a series alternates between
+/// numbers and histograms more often than this, its remaining numbers are applied before its remaining histograms.
 pub(super) const MAX_ROUNDS: usize = 8;
 
 /// The parts of a request, in rounds. A shard commits all parts of a round before those of the next.
@@ -42,7 +42,7 @@ impl<'a> Rounds<'a> {
         &mut self.rounds[0]
     }
 
-    /// The round for the next piece of the series with this key.
+    /// Returns the round into which the next piece of the series with this key has to go.
     #[inline]
     pub(super) fn for_piece(
         &mut self,

@@ -1,8 +1,8 @@
 //! Places the start timestamps of a request. They are stored as the samples of a hidden companion series, which has the
-//! labels of the original series and one more.
+//! labels of the original series and one additional label.
 //!
 //! They are sent in parts of their own. So they don't count as samples that were sent, and the sender gets no error if
-//! one is refused.
+//! a start timestamp is refused.
 
 use quorate_ingest::{Batch, SeriesRef, Start};
 use quorate_series::Labels;
@@ -70,7 +70,7 @@ impl Placer<'_> {
     }
 
     /// Returns the shard of a series, and the labels of its companion, which is on the same shard. Returns `None` if
-    /// the series is refused, or is itself a companion.
+    /// the series is refused or is itself a companion, or if the companion's labels would be too large.
     fn companion_of(&self, series: &SeriesRef<'_>) -> Option<(u32, Labels)> {
         let mut canonical = Vec::new();
         let labels = series.canonicalize(self.limits, &mut canonical).ok()?;

@@ -79,8 +79,8 @@ impl Piece {
         (!shared.is_empty()).then(|| Piece::of(shared))
     }
 
-    /// A series has a list of `count` items, such as its histograms, which comes after `before` other items. Returns
-    /// the indexes into that list of the items that are in this piece.
+    /// Returns the indexes of this piece's items within one of the series' lists, such as its histograms. That list has
+    /// `count` items, and `before` other items precede it in the numbering of a piece.
     pub(super) fn among(self, before: usize, count: usize) -> Range<usize> {
         let index_of = |item: u32| (item as usize).saturating_sub(before).min(count);
         index_of(self.from)..index_of(self.to)
@@ -94,8 +94,8 @@ pub(super) struct PartSplitter<'a> {
     epoch: u64,
     starts: bool,
     pub(super) all: Vec<ShardPart>,
-    /// For each shard, the position of its last part plus one, or 0 if it has none yet. Shards are few and numbered
-    /// from 1.
+    /// For each shard, the position of its last part in `all` plus one, or 0 if it has none yet. The vector is indexed
+    /// by shard, which works because shards are few and numbered from 1.
     last: Vec<usize>,
 }
 
