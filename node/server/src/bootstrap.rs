@@ -66,7 +66,7 @@ fn first_ring(config: &Config) -> anyhow::Result<Ring> {
     Ok(Ring::build(FIRST_EPOCH, config.spread, &weights)?)
 }
 
-/// A new cluster with the shards of `ring`.
+/// Returns the description of a new cluster with the shards of `ring`.
 pub(crate) fn describe(config: &Config, identity: &Identity, ring: &Ring) -> anyhow::Result<Cluster> {
     let nodes = settings::nodes(config);
     let shards: Vec<u32> = ring.shards().iter().map(|shard| shard.shard).collect();

@@ -21,7 +21,8 @@ const SEGMENT_BYTES: u64 = 16 << 20;
 const MIN_SHARE: u64 = 16 << 20;
 const MAX_SHARE: u64 = 1 << 30;
 
-/// Opens the database, its journal and the store. Caches and buffers get shares of the memory budget: an eighth each.
+/// Opens the database, its journal and the store. The block cache and the write buffers each get an eighth of the
+/// memory budget, within `MIN_SHARE` and `MAX_SHARE`.
 pub(crate) async fn open(
     config: &Config,
     binding: &Arc<Binding>,
@@ -33,8 +34,8 @@ pub(crate) async fn open(
     let scratch = config.data_dir.join("scratch");
     let tables = Descriptors::of(config).tables;
     let opened = tokio::task::spawn_blocking(move || -> anyhow::Result<_> {
-        // With `fallocate`, RocksDB would reserve 74 MiB for its write-ahead logs. Those logs stay small, because
-        // entries go to the journal.
+        // Turn `fallocate` off. With it, RocksDB would reserve 74 MiB for its write-ahead logs, although those logs
+        // stay small, because entries go to the journal.
         let mut options = Options::default().get_options_from_string("allow_fallocate=false")?;
         options.create_if_missing(true);
         options.create_missing_column_families(true);

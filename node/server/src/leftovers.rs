@@ -1,5 +1,5 @@
-//! Removes the remains of deleted entries and rows from a node's database: from the journal, from RocksDB's write-ahead
-//! log, and from the files of the column families that are overwritten in place.
+//! Removes *leftovers*, the remains of deleted entries and rows, from a node's database: from the journal, from
+//! RocksDB's write-ahead log, and from the files of the column families that are overwritten in place.
 //!
 //! Each step writes new data before it frees old data, and a write that fails ends the process. So each step claims its
 //! disk space first.
@@ -61,7 +61,8 @@ impl LogSpace for Leftovers {
     }
 
     fn release(&self) -> io::Result<()> {
-        // A write-ahead log is deleted only when every column family with a row in it is flushed.
+        // Flush all column families, because RocksDB deletes a write-ahead log only when every column family with a row
+        // in it is flushed.
         let others = ["default", ENTRIES_CF, STATE_CF, meta::META_CF];
         for name in others.into_iter().chain(Store::COLUMN_FAMILIES) {
             let Some(family) = self.db.cf_handle(name) else {
@@ -70,7 +71,8 @@ impl LogSpace for Leftovers {
             let flush_claim = self.claim(name, CUR_SIZE_ALL_MEM_TABLES)?;
             self.db.flush_cf(&family).map_err(io::Error::other)?;
             drop(flush_claim);
-            // Skip these two column families. They are large, and each shard compacts its own ranges of them.
+            // Don't compact `CF_CHUNKS` and `CF_SERIES`. They are large, and each shard compacts its own ranges of
+            // them.
             if ![CF_CHUNKS, CF_SERIES].contains(&name) {
                 let _compaction_claim = self.claim(name, TOTAL_SST_FILES_SIZE)?;
                 self.db.compact_range_cf(&family, None::<&[u8]>, None::<&[u8]>);

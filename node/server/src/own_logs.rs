@@ -79,7 +79,7 @@ impl Logged {
     }
 }
 
-/// Starts to store the lines, if `logs.store_own` is set.
+/// Starts to store the node's own log lines, if `logs.store_own` is set.
 pub(crate) fn start(context: &Context, lines: Arc<dyn LineApi>) {
     let help = "Lines of this node's own log that could not be stored";
     context
@@ -107,8 +107,8 @@ async fn store(context: Context, lines: Arc<dyn LineApi>) {
         tokio::time::sleep(PAUSE).await;
         let mut request = LOGGED.take(&stream);
         let mut retries = BACKOFF.retries();
-        // The write is retried until an outage ends, because the lines from an outage are the ones that people later
-        // look for.
+        // Retry until the write succeeds or fails permanently, because the lines from an outage are the ones that
+        // people later look for.
         loop {
             let caller = Caller {
                 tenant: DEFAULT_TENANT.into(),

@@ -46,7 +46,7 @@ pub(crate) fn start(context: &Context, write: Arc<WriteFrontend>) {
     }
 }
 
-/// What is stored, where, and how often.
+/// The task that stores the node's own metrics every `every`.
 struct OwnMetrics {
     metrics: Arc<Metrics>,
     write: Arc<WriteFrontend>,

@@ -332,7 +332,8 @@ impl WritePath {
         (outcome, learnt)
     }
 
-    /// Requests more quota for series that the tenant had none for, and returns whether they can be registered now.
+    /// Requests more quota if the shard refused series because of the tenant's series limit. Returns whether those
+    /// series can be registered now, or `false` if none was refused for that reason.
     async fn more_quota(
         &self,
         placer: &Placer<'_>,
@@ -350,7 +351,7 @@ impl WritePath {
             return Ok(false);
         }
         let without_id = |s: &&Placed| matches!(s.name, Name::New(at) if !registered(&outcome.new_ids, at));
-        // A request may name a series many times.
+        // Count distinct series, because a request may name a series many times.
         let wanted: HashSet<u128> = series
             .iter()
             .filter(without_id)

@@ -11,13 +11,14 @@ use std::time::{Duration, Instant};
 use hashbrown::HashTable;
 use parking_lot::{RwLock, RwLockReadGuard};
 
-/// A generation with fewer series than this is never ended early: it ends only when it is full.
+/// The cache has two *generations* of entries. Ending the younger one makes it the older one, and drops the previous
+/// older one. A generation with fewer series than this is never ended early: it ends only when it is full.
 const GENERATION_MIN: usize = 1 << 16;
 /// A generation with at least `GENERATION_MIN` series ends after this time, so that series that nobody sends any more
 /// are forgotten.
 const GENERATION_AGE_MAX: Duration = Duration::from_secs(2 * 3600);
 
-/// Where a series lives.
+/// The shard and the id of a series.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KnownSeries {
     /// The shard of the series.
@@ -90,7 +91,7 @@ impl SeriesCache {
         }
     }
 
-    /// Looks up the series of one request, in its order.
+    /// Begins the look-ups for the series of one request, which should be made in the request's order.
     pub(super) fn look_up(&self) -> LookUp<'_> {
         LookUp {
             state: self.state.read(),
@@ -255,7 +256,7 @@ impl LookUp<'_> {
         self.learnt.push((key, known));
     }
 
-    /// Ends the look-ups. Returns the series to [insert](SeriesCache::insert) now.
+    /// Ends the look-ups. Returns the series that the caller has to [insert](SeriesCache::insert) now.
     pub(super) fn finish(self) -> Vec<(u128, KnownSeries)> {
         self.learnt
     }

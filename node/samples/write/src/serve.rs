@@ -1,4 +1,4 @@
-//! The leader's side of forwarding: parts that other nodes received for shards led here.
+//! The leader's side of forwarding: commits the parts that other nodes have received for shards that this node leads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +43,8 @@ pub fn serve_forwards(
     ))
 }
 
-/// Commits one forwarded part. If that fails, the response has the reason and names the leader.
+/// Commits one forwarded part. If that fails, the response has the reason. If this node isn't the leader, the response
+/// also names the leader, if it is known.
 async fn serve_forwarded(
     leaders: &Leaders,
     batchers: &Batchers,
@@ -92,7 +93,8 @@ async fn commit(
         );
         return Err(ApiError::new(ErrorCode::StaleRing, what));
     }
-    // A part that was corrupted in transit must not reach the log, where every replica would fail to apply it.
+    // Validate the part. If it was corrupted in transit, it must not reach the log, where every replica would fail to
+    // apply it.
     check_part(&request.part)
         .map_err(|e| ApiError::new(ErrorCode::Internal, format!("shard {shard}: forwarded part: {e}")))?;
     let replica = leaders.led_here(shard).ok_or_else(|| {

@@ -33,7 +33,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::cells::{Cells, ForPeers};
 
-/// The maximum number of messages of a shard read that wait for a slow peer.
+/// The maximum number of messages of a shard read that are buffered for a slow peer.
 const READ_QUEUE: usize = 4;
 
 /// Adds the service to `routes`. This function is in this optimised crate because the code that decodes and encodes the
@@ -306,9 +306,10 @@ async fn meta_command(node: &ForPeers, peers: &Peers, request: MetaRequest) -> M
     }
 }
 
-/// Checks whether an empty node may get new replicas. If it may not get them yet, `Err` has the response to send.
+/// Checks whether an empty node that asks to join may get new replicas. If it may not get them yet, `Err` has the
+/// response to send.
 async fn check_join(node: &ForPeers, peers: &Peers, request: (u64, u64)) -> Result<(), MetaResponse> {
-    // Only the leader knows the newest placement.
+    // Refuse unless this node leads the meta group, because only the leader knows the newest placement.
     if node.meta.group.status().role != Role::Leader {
         let what = "this node doesn't lead the meta group".into();
         return Err(refused(ErrorCode::NotLeader, what, meta_leader(node)));

@@ -95,7 +95,7 @@ pub(super) fn tls(folder: &Path, node_id: u64) -> Arc<Tls> {
     Arc::new(Tls::open(&config).unwrap())
 }
 
-/// A connection to node 1 with the certificate in `folder`, as a node of these settings would make it.
+/// Connects to node 1 as the node `own` would, with the certificate in `folder`.
 fn channel(folder: &Path, own: u64, address: &str) -> Channel {
     let connect = super::connect(tls(folder, own));
     connect(

@@ -19,7 +19,8 @@ use tonic::{Request, Response, Status};
 
 use super::Cells;
 
-/// The largest request of a node that joins or looks for a member. Anybody may send one.
+/// The maximum size of a request of a node that joins or looks for a member. It is small because anybody may send such
+/// a request.
 pub(super) const MAX_REQUEST_BYTES: usize = 4 << 10;
 
 /// Implements all services of this module.

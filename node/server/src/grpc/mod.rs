@@ -1,4 +1,4 @@
-//! The gRPC services: the public ones beside those for peers.
+//! Serves the gRPC services: the public ones, and those for peers.
 
 #[cfg(test)]
 mod formation_tests;

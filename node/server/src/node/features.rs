@@ -30,9 +30,10 @@ pub(super) struct Features {
     pub cleaner: Arc<Cleaner>,
     pub pushgateway: Arc<Pushgateway>,
     pub ruler: Arc<Ruler>,
-    /// The dashboards as users reach them: changes to copies of ConfigMaps are refused.
+    /// The dashboards for requests of users. Changes to dashboards that the operator has copied from ConfigMaps are
+    /// refused.
     pub dashboards: Arc<ReadOnlyDashboards>,
-    /// The ruler as users reach it: it refuses to change copies of PrometheusRules.
+    /// The ruler for requests of users. It refuses to change rules that the operator has copied from PrometheusRules.
     pub user_ruler: Arc<ReadOnlyCopies>,
     pub backups: Arc<Backups>,
     pub recovery: Arc<Recovery>,

@@ -218,7 +218,7 @@ fn open_log(
     )?)
 }
 
-/// Begins the journal once the format level allows it.
+/// Starts to use the journal once the format level allows it.
 async fn begin_journal(
     journal: Arc<JournalDevice>,
     meta: MetaReplica,

@@ -18,7 +18,7 @@ const MAX_DEPTH: u32 = 4;
 const MAX_ENTRIES: usize = 10_000;
 const ACCESS_SETUP: &str = "whether insecure, oidc.issuer and credentials_dir let everybody in";
 
-/// Keeps this node's entry in the peer table up to date. It never ends.
+/// Keeps the hashes of this node's setup in the peer table up to date. Never returns.
 pub(super) async fn follow_setup(config: Arc<Config>, peers: Arc<Peers>) {
     loop {
         let config = config.clone();

@@ -157,7 +157,8 @@ fn start_tasks(
     Ok(())
 }
 
-/// Warns once if the cluster grows beyond the `budgeted` number of nodes. It never ends.
+/// Warns once if the cluster grows beyond `budgeted`, the number of nodes for which this process has reserved file
+/// descriptors. Never returns.
 async fn warn_of_growth(peers: Arc<Peers>, budgeted: u64) {
     let is_larger = |member_list: &Option<Arc<MemberList>>| {
         member_list
@@ -215,7 +216,7 @@ pub(super) fn follow(
     tasks.essential("members", following);
 }
 
-/// What this node needs to invite and admit others.
+/// Returns the service with which this node invites and admits other nodes.
 pub(super) fn invitations(
     config: &Config,
     identity: &Identity,

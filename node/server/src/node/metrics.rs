@@ -159,7 +159,7 @@ fn own_links(node: &Node) -> Vec<LinkMetrics> {
         is_slow: link.state == LinkState::Slow,
         is_relayed: link.relay.is_some(),
         round_trip_seconds: link.round_trip.map(|time| time.as_secs_f64()),
-        // Whole seconds keep the value the same from one scrape to the next.
+        // Round down to whole seconds, so that the value stays the same from one scrape to the next.
         changed_seconds: (now_seconds - link.age.as_secs_f64()).floor(),
     })
     .collect()
@@ -331,7 +331,7 @@ fn snapshot_counters(stats: TransferStats) -> [(&'static str, &'static str, u64)
     ]
 }
 
-/// Exemplars and metadata of all replicas of this node.
+/// The counts of exemplars and metadata, summed over all replicas of this node.
 #[derive(Default)]
 struct ExtraMetrics {
     exemplars: u64,

@@ -12,7 +12,7 @@ use super::groups::Groups;
 use crate::server::Tasks;
 use crate::settings;
 
-/// What stores, deletes and queries samples.
+/// The services that store, delete and query samples.
 pub(super) struct Paths {
     pub availability: Arc<Availability>,
     pub batchers: Arc<Batchers>,

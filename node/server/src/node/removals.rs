@@ -18,7 +18,7 @@ struct Which {
     node: u64,
 }
 
-/// Exposes this node's id, and the removals that it sees. It never ends.
+/// Exposes this node's id and the recently removed nodes as metrics. Never returns.
 pub(super) async fn report_removals(peers: Arc<Peers>, metrics: Arc<Metrics>) {
     let id = Gauge::<i64>::default();
     let removed = Family::<Which, Gauge>::default();

@@ -22,7 +22,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_sec
 /// The timeout of a renewal call, which includes a read of the meta group.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Renews the certificate whenever it is due. It never ends.
+/// Renews the certificate whenever it is due. Never returns.
 pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics: Arc<Metrics>) {
     let failing = Gauge::<i64>::default();
     metrics.register(|registry| {
@@ -36,7 +36,8 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
     loop {
         next_tick(TICK).await;
         waited += TICK;
-        // This is checked during a pause too, because an operator may replace the certificate.
+        // Check whether a renewal is due even during the backoff, because an operator may replace the certificate
+        // meanwhile.
         let Some(certificate) = tls.due_for_renewal(SystemClock.now_ms()) else {
             failing.set(tls.is_issuer_failing().into());
             retries.reset();
@@ -62,7 +63,7 @@ pub(super) async fn renew_certificate(tls: Arc<Tls>, peers: Arc<Peers>, metrics:
     }
 }
 
-/// Asks each member that can sign certificates, one after another.
+/// Asks the reachable members that can sign certificates one after another, until one of them renews the certificate.
 async fn renew(tls: &Arc<Tls>, peers: &Peers, certificate: Vec<u8>) -> anyhow::Result<()> {
     let mut signers = peers.nodes();
     signers.retain(|node| peers.has_authority(node.id) && peers.reachable(node.id));

@@ -15,7 +15,7 @@ use quorate_transport::connect_to_join;
 const TICK: Duration = Duration::from_secs(1);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks the `seeds` while a member is missing. It never ends.
+/// Probes the addresses in `seeds` whenever a member is missing. Never returns.
 pub(super) async fn probe_seeds(
     seeds: Vec<String>,
     dialer: JoinDialer,

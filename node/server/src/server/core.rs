@@ -23,11 +23,11 @@ pub struct Start {
     pub grpc: GrpcPort,
     /// The address at which HTTP is served. If port 0 was configured, this has the port that was actually bound.
     pub http_address: SocketAddr,
-    /// Where `grpc` listens.
+    /// The address at which `grpc` listens.
     pub grpc_address: SocketAddr,
     /// The registry for the core's own metrics, which also has the budget of bytes in flight.
     pub metrics: Arc<Metrics>,
-    /// Everything that runs in the background is spawned here, by name.
+    /// The background tasks. The core spawns all of its tasks here, each with a name.
     pub tasks: Tasks,
     /// Access control. The core keeps its tokens up to date.
     pub access: Arc<AccessControl>,
@@ -35,11 +35,11 @@ pub struct Start {
     pub readiness: Arc<Readiness>,
 }
 
-/// A running database, as the process sees it.
+/// A running node, as the server process sees it.
 ///
-/// The shutdown calls each phase method once, in the order in which they are declared here. Each phase has a time
-/// limit, at which its future is dropped and the next phase begins. No phase is needed for safety: acknowledged data
-/// survives a kill at any point.
+/// The methods from `stop_taking` to `close` are the phases of the shutdown, which calls each of them once, in the
+/// order in which they are declared here. Each phase has a time limit, at which its future is dropped and the next
+/// phase begins. No phase is needed for safety: acknowledged data survives a kill at any point.
 pub trait Core: Send + Sync {
     /// Returns the APIs that the frontends call.
     fn apis(&self) -> Apis;
@@ -57,6 +57,7 @@ pub trait Core: Send + Sync {
     /// Stops Raft and the gRPC server and closes the database. Tasks are cancelled before it is called.
     fn close(&self) -> BoxFuture<'_, Result<(), String>>;
 
-    /// Returns what the current phase still waits for, for the log, as in `group 3: no caught-up peer`.
+    /// Returns what the current phase is still waiting for, such as `group 3: no caught-up peer`. The shutdown logs
+    /// this.
     fn still_pending(&self) -> Vec<String>;
 }

@@ -218,7 +218,7 @@ async fn ask(
     Ok(response.into_inner())
 }
 
-/// Asks the server at `address` who it is, without verifying the answer.
+/// Asks the server at `address` for its identity and its certificate authorities, without verifying the response.
 async fn introduction(address: &str) -> Result<GetAuthoritiesResponse, Failure> {
     let mut client = client(JoinDialer::unverified().map_err(Failure::Refused)?, address).await?;
     // The responding server is unauthenticated, so a refusal from it must not keep the node from asking the other

@@ -1,4 +1,4 @@
-//! Writes log lines to standard error. The process keeps running even if their reader goes away.
+//! Writes log lines to standard error. The process keeps running even if nothing reads them any more.
 
 use std::io::{self, IsTerminal as _, StderrLock, Write};
 use std::os::fd::AsFd;
@@ -22,8 +22,8 @@ use super::targets;
 use crate::own_logs;
 use crate::own_spans::Collector;
 
-/// How long the write of a line waits for a reader that is behind. It is shorter than an election timeout, because a
-/// node that blocks for longer would cause an election.
+/// How long the write of a line waits for a slow reader of standard error. It is shorter than an election timeout,
+/// because a node that blocks for longer would cause an election.
 const READER_TIMEOUT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 100_000_000,

@@ -28,7 +28,7 @@ pub(super) struct Shutdown {
 }
 
 impl Shutdown {
-    /// Starts the clock.
+    /// Begins a shutdown that may take up to `timeout`.
     pub(super) fn begin(timeout: Duration) -> Shutdown {
         let begun = Instant::now();
         Shutdown {

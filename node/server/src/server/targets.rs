@@ -1,4 +1,4 @@
-//! Expands a log filter, so that it keeps its meaning when code moves to another crate.
+//! Expands a log filter, so that the targets of released versions keep their meaning when code moves to another crate.
 
 /// The crates that `quorate_node` stands for in a filter: all in the folders `node` and `cli`.
 const CRATES: &[&str] = &[
