@@ -130,8 +130,8 @@ async fn flush(node: &Node) {
             } else if (store.stats().plain_head_bytes >= max_bytes || store.awaits_flush())
                 && let Ok(_claim) = replica.claim_flush()
             {
-                // A flush that is caused by a shortage of memory, or that the store asks for, empties all heads at
-                // once. They are then in phase, and have to be staggered again.
+                // A flush for any reason other than the head's size empties all heads at once. They are then in phase,
+                // and have to be staggered again.
                 last.is_staggered = !memory.is_tight() && !store.awaits_flush();
                 // Flush without purging the log. Otherwise a follower that is away for a moment would need a snapshot.
                 let store = store.clone();

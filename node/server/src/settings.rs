@@ -30,13 +30,13 @@ const BUDGET_BYTES_PER_CACHED_SERIES: u64 = 512;
 const CONNECTIONS_PER_WAITING_READ: u32 = 4;
 /// The maximum number of parts that wait for a shard's batcher.
 const QUEUED_PARTS: usize = 4_096;
-/// A request may have `write.max_decompressed_bytes / REQUEST_BYTES_PER_SERIES` series. Its samples are limited
-/// likewise by `REQUEST_BYTES_PER_SAMPLE`. With the defaults, a body of the maximum size fits these limits even if it
-/// consists of short text lines, or of remote-write samples.
+/// A request may have `write.max_decompressed_bytes / REQUEST_BYTES_PER_SERIES` series, but never fewer than the
+/// default limit allows. Its samples are limited likewise by `REQUEST_BYTES_PER_SAMPLE`. With the defaults, a body of
+/// the maximum size fits these limits even if it consists of short text lines, or of remote-write samples.
 const REQUEST_BYTES_PER_SERIES: usize = 64;
 const REQUEST_BYTES_PER_SAMPLE: usize = 32;
 
-/// The nodes of the configuration, by id.
+/// Returns the nodes that the configuration lists, sorted by id.
 pub(crate) fn nodes(config: &Config) -> Vec<NodeInfo> {
     let peers = config.cluster_nodes();
     peers

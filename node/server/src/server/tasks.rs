@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::exit::removal;
 
-/// What the end of a task means.
+/// Whether a task may end while the node is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// The node can't run without the task. If it ends before the shutdown, the node stops.
@@ -23,7 +23,7 @@ pub enum Kind {
     Passing,
 }
 
-/// Runs work as a task until it is cancelled.
+/// Runs `work` until it ends or `stop` is cancelled.
 pub async fn until(stop: CancellationToken, work: impl Future<Output = ()>) -> anyhow::Result<()> {
     tokio::select! {
         () = stop.cancelled() => {}
@@ -58,8 +58,8 @@ impl Tasks {
         Tasks::default()
     }
 
-    /// Spawns a task. `make` gets the token that cancels it. After the cancellation, an error of the task is only
-    /// logged.
+    /// Spawns a task. `make` creates the task's future, and gets the token that cancels the task. After the
+    /// cancellation, an error of the task is only logged.
     pub fn spawn<F>(&self, name: impl Into<String>, kind: Kind, make: impl FnOnce(CancellationToken) -> F)
     where
         F: Future<Output = anyhow::Result<()>> + Send + 'static,

@@ -61,8 +61,8 @@ pub fn start(context: &Context) {
     context.tasks.essential("kafka", Box::pin(consume));
 }
 
-/// Returns the ownership key of a partition. The partitions of a topic go to the shards in turn. All nodes and all
-/// versions must compute the same key.
+/// Returns the ownership key of a partition. The keys of a topic's partitions are consecutive, so the partitions are
+/// assigned to the shards' leaders round-robin. All nodes and all versions must compute the same key.
 fn work_key(topic: &str, partition: i32) -> WorkKey<'static> {
     WorkKey::Numbered(crc32c::crc32c(topic.as_bytes()).wrapping_add_signed(partition))
 }

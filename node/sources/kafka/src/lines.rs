@@ -76,7 +76,7 @@ impl Signal for Lines<'_> {
             only_missing: self.only_missing && !mutant!("kafka_lines_doubled"),
             ..DecodedLines::default()
         };
-        // Lines that share their stream take less room in a write.
+        // Make lines with equal streams share one allocation, because they then take less room in a write.
         let mut streams = HashSet::new();
         for message in messages {
             request.truncated += message.truncated;

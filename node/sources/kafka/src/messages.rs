@@ -78,7 +78,7 @@ impl Batcher<'_> {
 
 impl RecordReader for Batcher<'_> {
     fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError> {
-        // An empty message is a tombstone of a compacted topic.
+        // Skip an empty message, which is a tombstone of a compacted topic.
         if value.is_empty() {
             return Ok(true);
         }

@@ -29,8 +29,8 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from
 /// A broker that hasn't responded for this long counts as unreachable. Handing this node's partitions over to another
 /// node then takes another four seconds.
 const UNREACHABLE_AFTER: Duration = Duration::from_millis(3_500);
-/// The memory budget for metadata. It is separate, so that a node which is busy with writes doesn't mistake the brokers
-/// for unreachable.
+/// The memory budget for metadata responses. It is separate from the budget for writes, so that a node that is busy
+/// with writes doesn't regard the brokers as unreachable.
 const MAX_METADATA_BYTES: u64 = 64 << 20;
 
 /// The topics to which a broker has denied this node access, as indexes into the configuration.
@@ -214,7 +214,7 @@ impl Monitor<'_> {
         u32::from(lacks_leader) + u32::from(!self.denied.lock().is_empty())
     }
 
-    /// Counts a failure for each topic that no broker describes.
+    /// Counts a failure for each topic for which all brokers have returned an error.
     fn count_missing_topics(&self, metrics: &KafkaMetrics) {
         for (position, topic) in self.config.kafka.topics.0.iter().enumerate() {
             let errors: Option<BTreeSet<&str>> = self

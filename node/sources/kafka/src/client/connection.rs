@@ -23,7 +23,7 @@ const MAX_RESPONSE_BYTES: u32 = 64 << 20;
 const HINT: &str =
     "if this stays, check kafka.tls and kafka.sasl_mechanism, and that it is Kafka 2.1 or newer";
 
-/// Key and version of a request.
+/// The API key and the version of a request.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Api(pub i16, pub i16);
 

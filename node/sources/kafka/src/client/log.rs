@@ -10,7 +10,7 @@ use super::connection::{Api, Connection};
 use super::records::Records;
 use super::wire::{BrokerError, Reader, check, known_epoch, malformed, put_text};
 
-/// The first version with zstd.
+/// The first version of `Fetch` that supports zstd.
 const FETCH: Api = Api(1, 10);
 const LIST_OFFSETS: Api = Api(2, 2);
 /// The first version that needs no permission on the cluster (Kafka 2.3).
@@ -63,7 +63,7 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// The offset at one end of the log.
+    /// Returns the offset at the start or at the end of the log, as `at` says.
     pub(crate) async fn offset(&mut self, at: KafkaStart) -> io::Result<i64> {
         let mut request = Vec::new();
         request.put_i32(NONE); // replica_id
@@ -85,8 +85,8 @@ impl Log {
         self.fetch_up_to(offset, MANY_BATCHES).await
     }
 
-    /// Whether the client may read the topic. Any broker can tell, because brokers check the permission before anything
-    /// else.
+    /// Whether the client may read the topic. Any broker can answer this, even one that doesn't lead the partition,
+    /// because brokers check the permission before anything else. A throttled fetch gives `false`.
     pub(crate) async fn may_read(&mut self) -> io::Result<bool> {
         match self.fetch_up_to(i64::MAX, ONE_BATCH).await {
             Ok(fetched) => Ok(!matches!(fetched, Fetched::Throttled)),

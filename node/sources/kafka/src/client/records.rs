@@ -79,8 +79,8 @@ impl Records {
     }
 
     /// Passes the messages from offset `next` on to `reader`, and advances `next` past each message that was passed,
-    /// even if a later one causes an error. Returns whether messages are left. A batch may unpack to at most
-    /// `max_bytes`.
+    /// even if a later one causes an error. Returns whether messages are left because `reader` had no room. A batch may
+    /// unpack to at most `max_bytes`.
     pub(crate) fn read(
         &self,
         next: &mut i64,
@@ -91,7 +91,7 @@ impl Records {
         let mut rest = Reader(&self.bytes);
         let mut aborted = self.aborted.iter().peekable();
         let mut aborting = HashSet::new();
-        // The last batch may be cut short.
+        // The last batch may be truncated, which ends the loop without an error.
         while let Ok(offset) = rest.i64()
             && let Ok(body) = rest.bytes(Reader::i32)
         {

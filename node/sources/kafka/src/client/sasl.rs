@@ -66,7 +66,8 @@ async fn say(connection: &mut Connection, text: &str) -> io::Result<String> {
     Ok(String::from_utf8_lossy(answer.bytes(Reader::i32)?).into())
 }
 
-/// Returns the client's final message, and the response that the broker must send.
+/// Returns the client's final SCRAM message, and the response that the broker must send. Returns `None` if the
+/// challenge is malformed, has the wrong nonce, or has an iteration count outside of `ITERATIONS`.
 fn prove((mac, derivation): Hash, password: &str, first: &str, challenge: &str) -> Option<(String, String)> {
     let mut fields = challenge.split(',');
     let mut field = |name| fields.next()?.strip_prefix(name);

@@ -35,7 +35,7 @@ impl<'a> Reader<'a> {
         self.array().map(i64::from_be_bytes)
     }
 
-    /// Reads a number with seven bits in each byte.
+    /// Reads an unsigned varint, which has seven bits in each byte.
     pub(super) fn unsigned(&mut self) -> io::Result<u64> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {
