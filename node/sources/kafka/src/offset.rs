@@ -59,8 +59,8 @@ impl Offset {
         Ok(DocumentBody(bytes.map_err(io::Error::other)?.into()))
     }
 
-    /// Whether the offset applies to this cluster and generation. An offset of a higher generation applies too, because
-    /// nodes get a new configuration one by one.
+    /// Whether the offset applies to this Kafka cluster and this value of `kafka.generation`. An offset of a higher
+    /// generation applies too, because nodes get a new configuration one by one.
     pub(crate) fn counts_for(&self, cluster_id: &str, generation: u32) -> bool {
         self.cluster_id == cluster_id && self.generation >= generation
     }

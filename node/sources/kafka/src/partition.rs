@@ -38,7 +38,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The pauses while connections fail.
 const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_secs(8));
 
-/// What the partitions of a node share.
+/// The state that is shared by the readers of all partitions on a node.
 pub(crate) struct Shared {
     pub config: Arc<Config>,
     pub naming: Naming,
@@ -58,7 +58,7 @@ pub(crate) struct Shared {
     pub record_permits: Semaphore,
 }
 
-/// The next messages of a fetch, with spans or lines.
+/// A batch of decoded messages with spans or lines, taken from one fetch.
 struct Decoded<'a, S: Signal> {
     messages: Pending<'a, S>,
     /// The offset after these messages.
@@ -74,7 +74,7 @@ pub(crate) struct Partition {
     topic_index: usize,
     number: i32,
     offset: Offset,
-    /// The revision of the offset's document. `None` means that the document has to be read again.
+    /// The revision of the offset's document. `None` means that the document must be read before the next fetch.
     revision: Option<u64>,
     /// The last offset that was stored, and when.
     committed: (Offset, Instant),
@@ -192,8 +192,8 @@ impl Partition {
         }
     }
 
-    /// Fetches and stores once. If the inner `Result` is an error, the connection can still be used. If the outer
-    /// `Result` is an error, the connection must be closed.
+    /// Fetches one set of messages and stores them. If the inner `Result` is an error, the connection can still be
+    /// used. If the outer `Result` is an error, the connection must be closed.
     async fn read_once(&mut self, log: &mut Log) -> io::Result<io::Result<()>> {
         let pause = self.repeats.pause(Instant::now());
         if !pause.is_zero() {
@@ -338,7 +338,7 @@ impl Partition {
         }
     }
 
-    /// Stores as many messages as fit into one write. Returns whether some are left.
+    /// Stores as many messages as fit into one write. Returns whether `records` has more messages.
     async fn store_samples(&mut self, records: &Records, format: Option<Format>) -> io::Result<bool> {
         let shared = self.shared.clone();
         let _permit = shared.write_permits.acquire().await;
@@ -447,7 +447,7 @@ impl Partition {
         outcome
     }
 
-    /// Decodes as many messages as may be in flight together.
+    /// Decodes the next messages, up to the limits on the number and the memory of messages that are stored together.
     fn decode<'a, S: Signal>(
         &self,
         records: &Records,
@@ -469,7 +469,7 @@ impl Partition {
         })
     }
 
-    /// Stores spans or lines. Returns whether some messages are left.
+    /// Stores spans or lines. Returns whether `records` has more messages.
     async fn store_batch<S: Signal>(
         &mut self,
         records: &Records,
@@ -508,7 +508,7 @@ impl Partition {
         }
     }
 
-    /// Counts messages that the offset moves past.
+    /// Adds messages that were stored or skipped to the metrics, and logs the first reason why data wasn't stored.
     fn count(&self, tally: Tally, first_rejection: Option<String>) {
         let metrics = &self.shared.metrics;
         metrics.messages.add(&self.topic.name, tally.messages);

@@ -8,11 +8,11 @@ use crate::messages::{Tally, encoding_of};
 /// No further message is added when the decoded messages take this much memory.
 pub(crate) const FULL_BYTES: usize = 4 << 20;
 
-/// What differs between spans and lines.
+/// The operations that differ between spans and lines.
 pub(crate) trait Signal: Sync {
     /// What one message contains.
     type Decoded: Send + Sync;
-    /// At most this many messages are stored together.
+    /// The maximum number of messages that are stored together.
     const MAX_MESSAGES: usize;
 
     /// Decodes a message that is not compressed. Also returns the memory that the result takes.
@@ -107,7 +107,7 @@ impl<'a, S: Signal> Pending<'a, S> {
 
 impl<S: Signal> RecordReader for Pending<'_, S> {
     fn message(&mut self, offset: i64, time_ms: i64, value: &[u8]) -> Result<bool, ApiError> {
-        // An empty message is a tombstone of a compacted topic.
+        // Skip an empty message, which is a tombstone of a compacted topic.
         if value.is_empty() {
             return Ok(true);
         }

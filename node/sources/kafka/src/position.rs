@@ -50,7 +50,8 @@ pub(crate) async fn validate(
     if let Some((read, current)) = offset.epoch.zip(route.leader.epoch)
         && current < read
         && log.offset(KafkaStart::Earliest).await? < offset.next
-        // If the log has a newer epoch too, then the log is intact, and only the metadata is behind.
+        // If the last message that was read has an epoch above `current` in the broker's log too, then the log is
+        // intact, and only the metadata is behind.
         && log.epoch_at(offset.next - 1).await? <= Some(current)
     {
         if is_confirmed && topic_ids.is_none() {
@@ -69,7 +70,8 @@ pub(crate) async fn validate(
 }
 
 async fn recreated(log: &mut Log) -> io::Result<Option<Reset>> {
-    // All messages of the new topic are newer than those that were read, so `kafka.start` doesn't apply.
+    // Start at the beginning regardless of `kafka.start`, because all messages of the new topic are newer than those
+    // that were read.
     Ok(Some(Reset {
         cause: Cause::Recreated,
         next: log.offset(KafkaStart::Earliest).await?,
@@ -112,8 +114,8 @@ async fn common_end(log: &mut Log, epoch: Option<i32>, end: i64) -> io::Result<i
     {
         return Ok(end_of_epoch.min(end));
     }
-    // Older brokers don't support that request, so search for the offset: each batch has its epoch, and epochs only
-    // grow. The search goes back in growing steps, because usually little or nothing is lost.
+    // Older brokers can't be asked for the end of an epoch, so search for the offset: each batch has its epoch, and
+    // epochs only grow. The search goes back in growing steps, because usually little or nothing is lost.
     let mut low = 0_i64;
     let mut high = end;
     let mut step = 1_i64;

@@ -21,7 +21,8 @@ pub(crate) struct Repeats {
 }
 
 impl Repeats {
-    /// Records a takeover. Any message that the partition has by now may be stored, or be about to be stored.
+    /// Records that this reader has taken the partition over. The former reader may have stored, or still be storing,
+    /// any message that the partition has by now.
     pub(crate) fn taken_over(&mut self, now: Instant) {
         self.moved();
         self.unsettled_until = Some(now + UNCHECKED_WRITE + SETTLING);

@@ -23,7 +23,8 @@ pub(crate) struct Spans<'a> {
 
 impl Signal for Spans<'_> {
     type Decoded = DecodedSpans;
-    /// The messages of a batch are stored concurrently, so that small ones share a sync of the log.
+    /// The maximum number of messages in a batch. They are stored concurrently, so that small messages share a sync of
+    /// the log.
     const MAX_MESSAGES: usize = 256;
 
     fn decode(&self, _: i64, _: i64, value: &[u8]) -> Result<(DecodedSpans, usize), ApiError> {

@@ -20,7 +20,8 @@ pub(crate) struct Report<'a> {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Topic {
     pub layout: Layout,
-    /// Whether all brokers have reported, so that no broker can know a higher leader epoch.
+    /// Whether all brokers have reported, so that no broker can know a higher leader epoch. In a large Kafka cluster,
+    /// `MAX_DISCOVERED_BROKERS` reports are enough.
     pub is_confirmed: bool,
 }
 

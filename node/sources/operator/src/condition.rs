@@ -24,11 +24,11 @@ pub(crate) enum Condition {
     Replaceable,
     /// A pod for which the scheduler finds no Node.
     NotScheduled,
-    /// A claim that no pod can write to.
+    /// A PersistentVolumeClaim that no pod can write to.
     ReadOnly,
 }
 
-/// What is meant to happen to a Node.
+/// What the operators of the Kubernetes cluster intend to do with a Node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Intent {
     Keep,
@@ -69,7 +69,8 @@ fn of_node(node: &Value) -> Condition {
 }
 
 fn of_pod(pod: &Value) -> Condition {
-    // A pod with a scheduling gate waits on purpose, as in the queue of a batch system.
+    // A pod with a scheduling gate doesn't count as refused, because it waits on purpose, as in the queue of a batch
+    // system.
     let is_refused =
         |scheduled: &Value| scheduled["status"] == "False" && scheduled["reason"] != "SchedulingGated";
     let is_waiting = pod["status"]["phase"] == "Pending" && !is_being_deleted(pod);

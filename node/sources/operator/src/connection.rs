@@ -28,7 +28,7 @@ pub(crate) enum RequestError {
 pub(crate) struct Connection {
     server: ApiServer,
     api: Mutex<Option<Arc<Api>>>,
-    /// The largest response.
+    /// The maximum size of a response.
     pub max_bytes: usize,
 }
 

@@ -30,7 +30,7 @@ use crate::status::{self, StatusWriter, Verdicts};
 use crate::store::{Scope, Store, Update};
 use crate::targets::Targets;
 
-/// For how long further changes are collected after the first. A rollout changes many objects at once.
+/// How long the loop waits for further changes before it handles the first one. A rollout changes many objects at once.
 const COLLECT_FOR: Duration = Duration::from_millis(250);
 /// The maximum number of updates that wait for the loop. When the queue is full, the watches block.
 const MAX_UPDATES: usize = 256;
@@ -54,7 +54,7 @@ pub struct NodeServices {
 /// Follows the objects of Kubernetes on one node.
 pub struct Operator {
     controller: Controller,
-    /// The work that is done only while the node leads.
+    /// The work that is done only while the node leads the rules group.
     of_leader: BoxFuture<'static, ()>,
 }
 
@@ -135,8 +135,8 @@ impl Operator {
         self.controller.states.register(registry);
     }
 
-    /// Follows the objects, and never returns. The jobs stay when the future is dropped, so a shutdown marks no target
-    /// as stale.
+    /// Follows the objects, and never returns. The scraper keeps its jobs when the future is dropped, so a shutdown
+    /// marks no target as stale.
     pub async fn run(self) {
         tokio::join!(self.controller.run(), self.of_leader);
     }
@@ -210,7 +210,7 @@ impl Controller {
         };
         let rules = self.rules.update(&inputs);
         let dashboards = self.dashboards.update(&inputs);
-        // Monitors and fragments share a tenant's limit of Secrets.
+        // Monitors and fragments are handled together, because they share a tenant's limit on the number of Secrets.
         let with_sources = self.monitors.update(&inputs) | self.fragments.update(&inputs);
         if with_sources {
             follow_sources(

@@ -18,7 +18,7 @@ const MAX_SOURCES_PER_TENANT: usize = 1024;
 
 /// The result of reading one object.
 pub(crate) struct Parsed<T> {
-    /// The result, or `None` if errors leave nothing to use, or if the object waits for one of its sources to be read.
+    /// The result. It is `None` if the object has errors, or if one of its sources hasn't been read yet.
     pub value: Option<T>,
     pub findings: Findings,
     /// The Secrets and ConfigMaps that the object names.
@@ -42,7 +42,7 @@ pub(crate) struct Entry<T> {
     pub created: String,
     pub digest: u64,
     pub parsed: Parsed<T>,
-    /// Whether the object's sources exceed its tenant's limit.
+    /// Whether the object is refused because its sources would take its tenant beyond `MAX_SOURCES_PER_TENANT`.
     exceeds_sources: bool,
 }
 
@@ -51,7 +51,7 @@ impl<T> Entry<T> {
         self.parsed.value.as_ref().filter(|_| !self.exceeds_sources)
     }
 
-    /// Whether it is still unknown if the object can be used.
+    /// Whether the object waits for one of its sources to be read, and so is neither usable nor refused yet.
     pub(crate) fn is_waiting(&self) -> bool {
         self.parsed.value.is_none() && self.parsed.findings.errors.is_empty() && !self.exceeds_sources
     }
@@ -126,7 +126,8 @@ impl<T> Entries<T> {
             parsed: read(value["spec"].take()),
             exceeds_sources: false,
         };
-        // While a Secret that the object newly names is being read, the object's old version stays in use.
+        // If the new version of the object names a source that hasn't been read yet, the old version stays in use
+        // meanwhile.
         if entry.is_waiting() {
             entry.parsed.value = self.0.remove(key).and_then(|old| old.parsed.value);
         }
@@ -151,8 +152,8 @@ pub(crate) struct Demand<'a> {
     is_refused: &'a mut bool,
 }
 
-/// Makes `secrets` follow the sources of all objects. The oldest objects are admitted first, so that a new object can't
-/// push an existing object over the tenant's limit.
+/// Makes `secrets` poll the sources of all objects, and marks the objects that exceed their tenant's limit as refused.
+/// The oldest objects are admitted first, so that a new object can't push an existing object over the limit.
 pub(crate) fn follow_sources<'a>(demands: impl Iterator<Item = Demand<'a>>, secrets: &mut Secrets) {
     let mut demands = Vec::from_iter(demands);
     demands.order_by_key(|demand| demand.created);

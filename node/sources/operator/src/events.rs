@@ -37,7 +37,8 @@ const LINES_PER_WRITE: usize = 500;
 /// The size limits for an event's texts. Anybody who may create events controls these texts.
 const MAX_MESSAGE_BYTES: usize = 8 << 10;
 const MAX_VALUE_BYTES: usize = 253;
-/// An event's own time may be at most `MAX_AHEAD` in the future, and at most `MAX_BEFORE` before the event's creation.
+/// The time that an event reports may be at most `MAX_AHEAD` in the future, and at most `MAX_BEFORE` before the event's
+/// creation. Otherwise the creation time is used.
 const MAX_AHEAD: SignedDuration = SignedDuration::from_mins(10);
 const MAX_BEFORE: SignedDuration = SignedDuration::from_hours(24);
 /// Events within one second are ordered by their resource versions: the version, modulo this number, is added to the
@@ -77,8 +78,8 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    /// Stores events whenever this node leads, and never returns. If `operator.store_events` is off, it returns at
-    /// once.
+    /// Stores events whenever this node leads the rules group. Returns at once if `operator.store_events` is off, and
+    /// otherwise never.
     pub(crate) async fn run(self, mut leadership: Leadership) {
         if !self.config.operator.store_events {
             return;
@@ -134,8 +135,8 @@ impl Events {
         }
     }
 
-    /// Stores lines. The write is retried until an outage ends, because the events of an outage are the ones that
-    /// people look for afterwards.
+    /// Stores lines. The write is retried until it succeeds or fails permanently, because the events during an outage
+    /// are the ones that people look for afterwards.
     async fn store(&self, lines: &[Line]) {
         let request = DecodedLines {
             lines: lines.to_vec(),
@@ -242,8 +243,9 @@ fn time_ns(event: &Value) -> u64 {
     second * 1_000_000_000 + order_in_second(event)
 }
 
-/// Returns the nanoseconds that order an event within its second. Most times are whole seconds, so the order comes from
-/// the API server's version of the event. That also keeps two equal events from being mistaken for a repeat.
+/// Returns the nanoseconds that order an event within its second. Most events have times in whole seconds, so the order
+/// comes from the event's resource version. This also gives two events with the same text different times, so that the
+/// second isn't dropped as a duplicate.
 fn order_in_second(event: &Value) -> u64 {
     let metadata = &event["metadata"];
     let version = text(&metadata["resourceVersion"]).parse::<u64>();

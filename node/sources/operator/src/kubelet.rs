@@ -1,5 +1,5 @@
-//! The Service of the kubelets. They aren't pods, so the Prometheus operator creates a Service with the addresses of
-//! all Nodes. Quorate builds the same Service, but only in memory.
+//! Builds the Service of the kubelets. Kubelets aren't pods, so the Prometheus operator creates a Service with the
+//! addresses of all Nodes. Quorate builds the same Service, but only in memory.
 
 use std::collections::BTreeMap;
 

@@ -63,7 +63,7 @@ impl Monitors {
         self.of_file.demands().chain(self.of_server.demands())
     }
 
-    /// Gives each tenant its jobs, and makes `targets` follow their selections.
+    /// Passes each tenant's jobs to the scraper, and makes `targets` track the objects that these jobs select.
     pub(crate) fn configure(&mut self, scraper: &Scraper, targets: &mut Targets, config: &Config) {
         let tenants = config.operator.tenants().into_iter().chain([DEFAULT_TENANT]);
         let mut by_tenant: BTreeMap<&str, Vec<_>> = tenants.map(|tenant| (tenant, Vec::new())).collect();

@@ -24,11 +24,11 @@ pub(crate) enum Kind {
     /// A ConfigMap that has dashboards.
     ConfigMap,
     PersistentVolumeClaim,
-    /// A kind that targets are made of.
+    /// A built-in kind from which scrape targets are discovered.
     Core(Resource),
 }
 
-/// The API group of the operator's kinds.
+/// The API group of the Prometheus operator's kinds.
 pub(crate) const GROUP: &str = "monitoring.coreos.com";
 /// The name of Quorate's entry in an object's `status.bindings`.
 pub(crate) const BINDING: &str = "quorate";
@@ -41,7 +41,7 @@ impl Kind {
         Kind::Probe,
         Kind::ScrapeConfig,
     ];
-    /// The kinds that the operator defines.
+    /// The kinds that the Prometheus operator defines.
     pub(crate) const CUSTOM: [Kind; 6] = [
         Kind::ServiceMonitor,
         Kind::PodMonitor,
@@ -80,7 +80,7 @@ impl Kind {
         }
     }
 
-    /// The API path for a namespace, or for all namespaces if it is empty.
+    /// Returns the API path of this kind's objects in a namespace, or in all namespaces if `namespace` is empty.
     pub(crate) fn path(self, namespace: &str) -> String {
         let root = match self {
             Kind::Core(resource) => return resource.path(namespace),
@@ -92,7 +92,7 @@ impl Kind {
     }
 }
 
-/// The API path of a collection in a namespace, or in all namespaces if that is empty.
+/// Returns the API path of a collection in a namespace, or in all namespaces if `namespace` is empty.
 pub(crate) fn collection_path(version: &str, namespace: &str, plural: &str) -> String {
     match namespace {
         "" => format!("{version}/{plural}"),
@@ -149,7 +149,7 @@ impl fmt::Display for Name {
 /// The labels of an object. Unlike in a series, a label's value may be empty.
 pub(crate) type ObjectLabels = BTreeMap<String, String>;
 
-/// The parts of an object that Quorate uses. An update that leaves them equal can be ignored.
+/// The parts of an object that Quorate uses. An update that changes none of these parts can be ignored.
 #[derive(PartialEq)]
 pub(crate) struct Object {
     pub labels: ObjectLabels,

@@ -16,7 +16,8 @@ use crate::object::{Key, Kind, Name, in_turns};
 const MAX_PROBLEMS: usize = 100;
 /// The maximum number of errors or warnings that are shown for one object.
 const MAX_PER_OBJECT: usize = 5;
-/// The maximum number of characters in one error. An error may quote a value of any length.
+/// The maximum number of characters that are shown of one error or warning. The message may quote a value of any
+/// length.
 const MAX_CHARACTERS: usize = 500;
 const STATES: [&str; 3] = ["used", "refused", "unmapped"];
 
@@ -128,7 +129,8 @@ impl<'a> Report<'a> {
         self.problem_of_tenant(DEFAULT_TENANT, problem);
     }
 
-    /// Reports that Kubernetes has responded, but with no object of the operator's kinds.
+    /// Reports that `operator.selector` matches no object of the Prometheus operator's kinds. Does nothing if the
+    /// selector is empty.
     pub(crate) fn nothing_selected(&mut self) {
         let config = &self.config.operator;
         if config.selector.is_empty() {
@@ -146,7 +148,7 @@ impl<'a> Report<'a> {
         self.add_problem("", problem);
     }
 
-    /// Reports a namespace that is mapped by its name, but isn't watched.
+    /// Reports a namespace that `operator.namespaces` names explicitly, but that isn't watched.
     pub(crate) fn unwatched(&mut self, namespace: &str) {
         let problem = format!(
             "the objects of namespace {namespace} are not used: it is in operator.namespaces, but not in operator.watched_namespaces"
@@ -270,7 +272,7 @@ impl Reporter {
         self.logged = all;
         for (tenant, mut problems) in report.problems {
             if problems.len() > MAX_PROBLEMS {
-                // The last message gives no count, so that it is the same on all nodes and is shown once.
+                // The last message gives no count, so that its text is the same on all nodes and it is shown only once.
                 problems.truncate(MAX_PROBLEMS);
                 problems.push("more problems with the operator's objects are in the log".into());
             }

@@ -99,7 +99,7 @@ struct Entry {
     error: Option<String>,
     /// Whether the last read had a [definite](is_definite) outcome.
     is_definite: bool,
-    /// An entry in the node's discovery health, which counts as a provider that hasn't been read. The entry exists
+    /// Registers the source with the node's discovery health as a provider that hasn't been read yet. This is `Some`
     /// until the first definite outcome, because the monitors that name the source have no jobs until then.
     unread: Option<ProviderHealth>,
     _task: AbortOnDropHandle<()>,
@@ -136,7 +136,7 @@ impl Secrets {
         }
     }
 
-    /// Follows these sources of each tenant, and forgets the others.
+    /// Polls these sources of each tenant, and forgets all other sources.
     pub(crate) fn follow(&mut self, by_tenant: &BTreeMap<&str, BTreeSet<&Source>>) {
         let all: BTreeSet<&Source> = by_tenant.values().flatten().copied().collect();
         self.entries.retain(|source, _| all.contains(source));
@@ -217,8 +217,8 @@ impl Secrets {
         self.entries.get(source).is_some_and(|entry| entry.data.is_some())
     }
 
-    /// Returns the value of a key, or why there is none. Returns `None` if the source hasn't been read yet, including
-    /// after a temporary failure.
+    /// Returns the value of a key, or why there is none. Returns `None` if the source isn't polled, or if it has no
+    /// data and no read has finished yet or the last read failed temporarily.
     pub(crate) fn get(&self, source: &Source, key: &str) -> Option<Result<&str, String>> {
         let entry = self.entries.get(source)?;
         Some(match &entry.data {

@@ -14,8 +14,8 @@ pub(crate) struct Selection {
     pub role: Resource,
     pub namespaces: Namespaces,
     pub requirements: Vec<Requirement>,
-    /// Whether the selector is matched against the labels of the role's own object, instead of the labels of its
-    /// Service.
+    /// Whether the selector is matched against the labels of the object of kind `role` itself, instead of the labels of
+    /// its Service.
     pub matches_own_labels: bool,
     /// Whether targets get the labels of their nodes.
     pub attaches_nodes: bool,

@@ -26,7 +26,7 @@ const NODE: Kind = Kind::Core(Resource::Node);
 const POD: Kind = Kind::Core(Resource::Pod);
 /// The kinds that have to be watched.
 pub(crate) const KINDS: [Kind; 3] = [NODE, POD, Kind::PersistentVolumeClaim];
-/// The kubelets name a claim by this label.
+/// The label that holds the name of a PersistentVolumeClaim in the kubelets' metrics.
 const CLAIM_LABEL: &str = "persistentvolumeclaim";
 /// The maximum number of series of each metric.
 const MAX_SERIES: usize = 5_000;
@@ -76,7 +76,7 @@ impl Metric {
     }
 }
 
-/// The series of all metrics. A clone shares them.
+/// The series of all metrics. Clones share the same series.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct States(Arc<Mutex<Series>>);
 
@@ -87,7 +87,7 @@ struct Series {
     cut: BTreeSet<Metric>,
     /// Whether it is known which pods run on each Node.
     knows_pods: bool,
-    /// Whether the Nodes and pods are those that the API server has now. `None` while no states are shown.
+    /// Whether the Nodes and pods are up to date with the API server. It is `None` while these metrics are turned off.
     is_current: Option<bool>,
 }
 
@@ -187,8 +187,8 @@ impl Collector for States {
 fn find(store: &Store, knows_pods: bool) -> BTreeMap<Metric, Vec<(&Name, Labels)>> {
     let mut found: BTreeMap<Metric, Vec<_>> = BTreeMap::new();
     let mut add = |metric, name, labels| found.entry(metric).or_default().push((name, labels));
-    // Maps the hash of each Node that is not ready to the Node's name, its intent, and whether its outage is planned. A
-    // pod's only `related` hash is the hash of its Node.
+    // Maps the hash of each Node that is not ready to the Node's name, its `Intent`, and whether its outage is planned.
+    // Pods are matched to these entries by their only `related` hash, which is the hash of their Node.
     let mut not_ready = BTreeMap::new();
     for (name, node) in store.all(NODE) {
         if let Condition::NotReady(intent) = node.condition {
@@ -203,8 +203,8 @@ fn find(store: &Store, knows_pods: bool) -> BTreeMap<Metric, Vec<(&Name, Labels)
         let node = pod.related.first().and_then(|node| not_ready.get_mut(node));
         if let Some((node, intent, is_planned)) = node {
             // A cordon alone doesn't make an outage planned, because an application pod that is still on the Node goes
-            // down with the Node. A spot instance is removed without a drain. Such a removal counts as planned, unless
-            // the Node has a pod whose replacement has to wait for that Node.
+            // down with the Node. A removal counts as planned even without a drain, as with a spot instance, unless the
+            // Node has a pod whose replacement has to wait for that Node.
             let is_replaced = *intent == Intent::Remove && pod.condition == Condition::Replaceable;
             *is_planned &= is_replaced || pod.condition == Condition::StaysInDrain;
             add(Metric::PodOnNodeNotReady, name, of_pod_on(name, node));

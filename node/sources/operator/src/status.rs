@@ -19,15 +19,15 @@ use crate::store::Store;
 
 /// The `reason` of a refusal. The Prometheus operator uses the same one.
 const REASON: &str = "InvalidConfiguration";
-/// How often an Event is created again, because Kubernetes deletes it after an hour. While it still exists, creating it
-/// is a conflict and changes nothing.
+/// How often the Event of a refusal is created again, because Kubernetes deletes Events after an hour. While the Event
+/// still exists, the request gets a conflict and changes nothing.
 const REPEAT: Duration = Duration::from_secs(600);
 /// The pause after each object, so that many refusals at once don't overload the API server.
 const PAUSE: Duration = Duration::from_millis(200);
 /// The size limit for an Event's message.
 const MAX_MESSAGE_BYTES: usize = 1_024;
 
-/// What Kubernetes should know of an object.
+/// What is written to Kubernetes about an object: why it is refused, or that it isn't.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Verdict {
     identity: Identity,
@@ -143,7 +143,8 @@ impl StatusWriter {
                 "type": "Accepted", "status": "False", "reason": REASON, "message": message,
                 "observedGeneration": generation, "lastTransitionTime": now,
             });
-            // The CRDs allow only the resources of the Prometheus operator in this field.
+            // The CRDs allow only the Prometheus operator's own resources in the field `resource`, so Quorate can't use
+            // its own name there.
             let resource = if *kind == Kind::AlertmanagerConfig { "alertmanagers" } else { "prometheuses" };
             json!({"group": GROUP, "resource": resource, "name": BINDING, "namespace": name.namespace, "conditions": [condition]})
         }));

@@ -14,7 +14,7 @@ use crate::kubelet;
 use crate::object::{Key, Kind, Name, Object};
 use crate::report::Report;
 
-/// The number of kinds that the targets of monitors can be made of: pods, services, endpoints, endpoint slices,
+/// The number of kinds from which the targets of monitors are discovered: pods, services, endpoints, endpoint slices,
 /// ingresses and nodes.
 const CORE_KINDS: usize = 6;
 
@@ -39,9 +39,9 @@ pub(crate) struct Store {
     objects: BTreeMap<Kind, BTreeMap<Name, Object>>,
     changes: Changes,
     health: DiscoveryHealth,
-    /// Placeholder providers that count as unread until the monitors are listed. Until then, it is unknown which
-    /// watches the monitors need. Without the placeholders, this node would seem healthier than a node that knows the
-    /// monitors but has some failing watches.
+    /// Placeholders in the discovery health, which count as unread providers until the monitors are listed. Until then,
+    /// it is unknown which watches the monitors need. Without the placeholders, this node would seem healthier than a
+    /// node that knows the monitors but has some failing watches.
     unknown_watches: Vec<ProviderHealth>,
     /// The name of the kubelets' Service, if there is one.
     pub kubelets: Option<Name>,
@@ -52,13 +52,13 @@ pub(crate) struct Watch {
     /// Whether the objects were listed, or listing them is forbidden. A list that is forbidden for this node is
     /// forbidden for every node, so it counts as empty.
     pub has_responded: bool,
-    /// Whether the objects were listed, and are still kept.
+    /// Whether the objects were listed, and haven't been dropped from the store since.
     pub is_listed: bool,
     /// Whether the objects are up to date with the API server. If not, they are the last known objects.
     pub is_current: bool,
     error: Option<RequestError>,
-    /// The watch's entry in the discovery health. `None` if the watch only feeds the metrics about the states of Nodes
-    /// and pods, so that its failure moves no targets to other nodes.
+    /// The watch's entry in the discovery health. It is `None` if the watch only feeds the metrics about the states of
+    /// Nodes and pods, because the failure of such a watch must not move targets to other nodes.
     health: Option<ProviderHealth>,
     _task: AbortOnDropHandle<()>,
 }
@@ -115,7 +115,7 @@ impl Store {
         store
     }
 
-    /// Watches the kinds that belong to tenants, the `resources` that targets are made of, and the kinds in
+    /// Watches the kinds that belong to tenants, the `resources` from which targets are discovered, and the kinds in
     /// `with_states`. Stops all other watches.
     pub(crate) fn watch(&mut self, resources: &BTreeSet<Resource>, with_states: &[Kind]) {
         let mut scopes = BTreeSet::new();
@@ -214,8 +214,8 @@ impl Store {
                 watch.has_responded |= is_forbidden;
                 watch.is_current = false;
                 watch.error = Some(error);
-                // This watch only feeds the metrics about the states of Nodes and pods. No alert reports its failure,
-                // so its objects are dropped rather than left to go stale.
+                // A watch without `health` only feeds the metrics about the states of Nodes and pods. No alert reports
+                // its failure, so its objects are dropped rather than left to go stale.
                 if is_forbidden && watch.health.is_none() {
                     watch.is_listed = false;
                     self.replace(scope, Vec::new());
@@ -308,8 +308,9 @@ impl Store {
         own.map(|(scope, watch)| (scope.namespace.as_str(), watch))
     }
 
-    /// Whether a watch has the objects that the API server has now. For an optional kind, a missing CRD proves that
-    /// there are no objects, provided that another watch works and so shows that this is the right server.
+    /// Whether a watch is up to date with the API server. For an optional kind, a missing CRD counts as up to date,
+    /// because it proves that there are no objects. This applies only if another watch works, and so shows that this is
+    /// the right server.
     pub(crate) fn is_certain(&self, kind: Kind, watch: &Watch) -> bool {
         let is_undefined = matches!(watch.error, Some(RequestError::Api(ApiError::NotFound)));
         watch.is_current
@@ -333,7 +334,8 @@ impl Store {
                 .all(|(_, watch)| watch.is_current || is_undefined(watch))
     }
 
-    /// Reports the settings that leave objects out, the watches that fail, and the objects of namespaces without a tenant.
+    /// Reports the settings that exclude objects, the watches that fail, and the objects of namespaces without a
+    /// tenant.
     pub(crate) fn report(&self, report: &mut Report<'_>) {
         if self.selects_nothing() {
             report.nothing_selected();

@@ -1,4 +1,5 @@
-//! The targets of each selection. Only selected objects get labels, and only when they or their related objects change.
+//! The targets of each selection. Target labels are computed only for selected objects, and only when these objects or
+//! their related objects change.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -18,8 +19,8 @@ pub(crate) struct Targets(BTreeMap<Selection, TargetSet>);
 #[derive(Default)]
 struct TargetSet {
     feed: TargetFeed,
-    /// The targets of each selected object. This is `None` until all objects that the targets are made of have been
-    /// listed. Targets that were built earlier could have different labels here than on other nodes.
+    /// The targets of each selected object. This is `None` until all kinds that the targets need have been listed,
+    /// because targets that were built from partial data could have different labels here than on other nodes.
     by_object: Option<BTreeMap<Name, Vec<Labels>>>,
 }
 
@@ -42,7 +43,7 @@ impl<'a> Candidate<'a> {
         }
     }
 
-    /// The object, if the labels match. The caller checks the namespace.
+    /// Returns the object if it exists and matches the label selector. The caller checks the namespace.
     fn selected(&self, selection: &Selection) -> Option<&'a Object> {
         self.object
             .filter(|object| selection.matches(&object.labels, self.service_labels))
@@ -83,7 +84,7 @@ impl Targets {
             .collect()
     }
 
-    /// Publishes the targets of the selections that are new, or that the changes concern.
+    /// Publishes the targets of the selections that are new, or that are affected by the changes.
     pub(crate) fn update(&mut self, store: &Store, changes: &Changes, config: &OperatorConfig) {
         let changed: HashSet<u64> = changes
             .iter()
@@ -157,7 +158,7 @@ fn concerned_by<'a>(
     candidates(store, names.into_iter().map(|name| (name, store.get(kind, name))))
 }
 
-/// The kinds that the targets of a selection are made of.
+/// Returns the kinds from which the targets of a selection are discovered.
 fn resources(selection: &Selection, store: &Store, config: &OperatorConfig) -> Vec<Resource> {
     if selection.role == Resource::Ingress {
         return vec![Resource::Ingress];

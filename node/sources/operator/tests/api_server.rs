@@ -9,7 +9,7 @@ use parking_lot::{Condvar, Mutex};
 use quorate_mocks::{MockServer, Request, Response};
 use serde_json::{Value, json};
 
-/// Plural, namespace and name.
+/// An object's plural (the name of its kind in URLs, such as `pods`), its namespace and its name.
 type Key = (String, String, String);
 
 #[derive(Default)]
@@ -23,7 +23,7 @@ struct State {
     errors: BTreeMap<String, u16>,
     /// The stalled paths. A watch of such a path gets no events, and a `get` below it gets no answer.
     stalled: Vec<String>,
-    /// The path of each list.
+    /// The path of each list request so far.
     lists: Vec<String>,
     /// The path of each open watch.
     watches: Vec<String>,
@@ -270,7 +270,7 @@ fn watch(shared: &Shared, [path, plural, namespace]: [&str; 3], mut seen: usize,
             .iter()
             .filter(|(key, ..)| is_within(key, plural, namespace))
         {
-            // An event arrives in several pieces.
+            // `writeln!` writes an event in several pieces, so the client has to join them.
             let kind = if *is_deleted { "DELETED" } else { "MODIFIED" };
             is_open &= writeln!(body, "{{\"type\":\"{kind}\",\"object\":{object}}}").is_ok();
         }

@@ -12,7 +12,8 @@ fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap()
 }
 
-/// Adds what a ServiceMonitor selects. Returns the labels that the operator gives to the target of each endpoint.
+/// Adds the objects that a ServiceMonitor selects to the server. Returns the labels that the Prometheus operator gives
+/// to the target of each endpoint.
 fn add_target(server: &ApiServer, monitor: &Value) -> Vec<BTreeMap<String, String>> {
     let name = monitor["metadata"]["name"].as_str().unwrap();
     let spec = &monitor["spec"];
@@ -48,7 +49,7 @@ fn add_target(server: &ApiServer, monitor: &Value) -> Vec<BTreeMap<String, Strin
             ("endpoint", port),
         ]);
         labels.extend([("instance", &*address), ("pod", &*pod), ("container", "main")]);
-        // These three have relabelings of their own.
+        // These three monitors have relabelings of their own.
         match (name, port) {
             ("kubelet", _) => {
                 labels.retain(|name, _| !["pod", "container"].contains(name));

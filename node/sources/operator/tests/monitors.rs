@@ -62,7 +62,7 @@ fn service_monitors_have_the_operators_jobs_and_labels_and_follow_changes() {
     );
     assert_eq!(node.problems("default"), [""; 0]);
 
-    // Neither change touches the Endpoints.
+    // The targets must follow changes of the pod and of the Service, although neither change touches the Endpoints.
     cart["metadata"]["labels"]["app.io/tier"] = "back".into();
     server.put(&cart);
     await_eq(

@@ -255,7 +255,7 @@ impl Node {
         self.leadership.send_replace(());
     }
 
-    /// The targets of the jobs whose names begin with a text.
+    /// Returns the targets of the jobs whose names begin with `job`.
     pub(crate) fn targets(&self, tenant: &str, job: &str) -> Vec<ScrapeTarget> {
         let jobs = self.scraper.targets(tenant, true).jobs.into_iter();
         jobs.filter(|it| it.name.starts_with(job))

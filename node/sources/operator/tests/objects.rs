@@ -36,7 +36,8 @@ pub(crate) fn node(name: &str, ip: &str, ready: &str) -> Value {
     )
 }
 
-/// A Service with its Endpoints and its EndpointSlice. Its ports have these names, and the numbers from 80.
+/// Returns a Service with its Endpoints and its EndpointSlice. The ports have the names in `ports`, and are numbered
+/// from 80.
 pub(crate) fn service(name: &str, labels: &Value, ports: &[&str], pods: &[&Value]) -> [Value; 3] {
     let ports: Vec<Value> = (80..)
         .zip(ports)
@@ -69,7 +70,7 @@ pub(crate) fn service(name: &str, labels: &Value, ports: &[&str], pods: &[&Value
     ]
 }
 
-/// A PodMonitor for the port `web` of all pods. `endpoint` and `spec` have further fields.
+/// Returns a PodMonitor for the port `web` of all pods. `endpoint` and `spec` hold its other fields.
 pub(crate) fn pod_monitor(name: &str, mut endpoint: Value, mut spec: Value) -> Value {
     endpoint["port"] = "web".into();
     spec["podMetricsEndpoints"] = json!([endpoint]);

@@ -15,7 +15,7 @@ fn rule(name: &str, group: &str, expr: impl Into<Value>) -> Value {
     )
 }
 
-/// Tenant, namespace and first expression of what the ruler has.
+/// Returns the tenant, the name and the first expression of each rule namespace in the ruler.
 fn stored(node: &Node) -> Vec<String> {
     let all = node.rules.0.lock();
     all.iter()
@@ -136,7 +136,8 @@ fn a_new_leader_with_a_silent_watch_undoes_nothing() {
             .insert(("a".into(), format!("kubernetes:{name}")), groups.clone());
     }
     next.lead();
-    // All changes of a round are one request, so the missing copy shows that the round is over.
+    // All changes of one pass of the copier are made in one request. So when the missing copy appears, the pass is
+    // over.
     let expected = [
         "a kubernetes:shop/edited 2",
         "a kubernetes:shop/new 2",

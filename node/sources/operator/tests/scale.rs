@@ -46,7 +46,8 @@ fn put_service(server: &ApiServer, app: usize, replicas: usize) {
         .for_each(|it| server.put(it));
 }
 
-/// Every other monitor is a ServiceMonitor, and every tenth looks at all namespaces.
+/// Returns the monitor of an app. Every second monitor is a ServiceMonitor and the others are PodMonitors. One in ten
+/// selects all namespaces.
 fn monitor(monitor: &str, app: usize) -> Value {
     let mut spec = json!({"selector": {"matchLabels": {"app": format!("app-{app}")}}, "namespaceSelector": {"any": app % 20 < 2}});
     if app.is_multiple_of(2) {
@@ -67,7 +68,7 @@ fn manual_a_change_shows_within_five_seconds() {
         put_service(&server, app, replicas);
         server.put(&monitor(&name(app), app));
     }
-    // Like Istio's, this monitor selects every pod and drops nearly all by relabelling.
+    // Like the monitor of Istio, this monitor selects every pod and drops nearly all of them by relabelling.
     let keep =
         json!({"action": "keep", "sourceLabels": ["__meta_kubernetes_pod_container_name"], "regex": "proxy"});
     let any = json!({"namespaceSelector": {"any": true}});

@@ -107,7 +107,7 @@ impl DashboardApi for StoredDashboards {
 #[derive(Default)]
 pub(crate) struct StoredLines {
     pub all: Mutex<Vec<Line>>,
-    /// The error of all writes.
+    /// If set, all writes fail with this error.
     pub error: Mutex<Option<ErrorCode>>,
 }
 

@@ -63,7 +63,7 @@ fn a_busy_server_gets_the_same_watch_again_after_its_retry_after() {
     });
 }
 
-/// A node whose watches of pods end at once, after this body.
+/// Starts a server that ends each watch of pods right after sending `body`, and a node that uses this server.
 fn start_with_short_watches(body: &str) -> (ApiServer, Node) {
     let server = ApiServer::start();
     server.shorten_watches("pods", body);

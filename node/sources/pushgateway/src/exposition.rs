@@ -59,7 +59,7 @@ impl Exposition {
         }
     }
 
-    /// Adds the metadata.
+    /// Adds the type, help and unit of each family to `batch`, as metadata.
     pub(crate) fn describe(&self, batch: &mut Batch, limits: &DecodeLimits) -> Result<(), DecodeError> {
         self.descriptions.iter().try_for_each(|(family, description)| {
             let metadata = MetadataRef {

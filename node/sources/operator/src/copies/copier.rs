@@ -1,6 +1,6 @@
-//! Compares the copies with their Kubernetes objects, and writes the differences. No other state is needed, so a new
-//! leader can simply continue. This node's watch may have died silently while another node led, so the API server has
-//! to confirm each difference before it is written.
+//! Compares the copies in the rules group with the Kubernetes objects that they were made from, and writes the
+//! differences. No other state is needed, so a new leader can simply continue. This node's watch may have died silently
+//! while another node led, so the API server has to confirm each difference before it is written.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -117,8 +117,8 @@ impl<D: Destination> Copier<D> {
         Ok(problems)
     }
 
-    /// Drops a change if the API server has another version of its object. The change is found again once the watch has
-    /// caught up.
+    /// Drops each change for which the API server has a different version of the object than this node's watch. The
+    /// change is found again once the watch has caught up.
     async fn keep_confirmed(
         &self,
         tenant: &str,

@@ -38,7 +38,8 @@ pub(crate) trait Destination {
 
     fn read(name: &Name, spec: Value, inputs: &Inputs<'_>) -> Parsed<Self::Content>;
 
-    /// Compares a tenant's copies with its objects. Deletions come first, since they make room.
+    /// Compares a tenant's copies with its objects. Deletions come first in the result, because they make room for new
+    /// copies.
     async fn compare(
         &self,
         tenant: &str,
@@ -86,7 +87,7 @@ pub(crate) struct Outcome {
     tried: BTreeSet<Name>,
 }
 
-/// The objects of one kind in mapped namespaces.
+/// The objects of one kind that are to be copied: those in the namespaces that are mapped to a tenant.
 pub(crate) struct Copies<D: Destination> {
     entries: Entries<Arc<D::Content>>,
     wanted: watch::Sender<Arc<DesiredCopies<D::Content>>>,
@@ -94,7 +95,8 @@ pub(crate) struct Copies<D: Destination> {
 }
 
 impl<D: Destination> Copies<D> {
-    /// Rereads the objects that have changed, or whose sources have changed. Returns whether any object was reread.
+    /// Rereads the objects that have changed, or whose Secrets or ConfigMaps have changed. Returns whether any object
+    /// was reread.
     pub(crate) fn update(&mut self, inputs: &Inputs<'_>) -> bool {
         self.entries.update(&[D::KIND], inputs, |(_, name), _, spec| {
             let parsed = D::read(name, spec, inputs);
@@ -116,7 +118,8 @@ impl<D: Destination> Copies<D> {
             .watches(D::KIND)
             .filter(|(_, watch)| !store.is_certain(D::KIND, watch));
         let mut uncertain = BTreeSet::from_iter(stale.map(|(namespace, _)| namespace.to_owned()));
-        // If no watch is known to be current, all copies are kept, even those of namespaces that are no longer watched.
+        // If no watch is known to be up to date, all copies are kept, even those of namespaces that are no longer
+        // watched.
         if store
             .watches(D::KIND)
             .all(|(_, watch)| !store.is_certain(D::KIND, watch))

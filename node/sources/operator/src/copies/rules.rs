@@ -14,7 +14,7 @@ use crate::entries::{Inputs, Parsed};
 use crate::object::{Kind, Name, text, to_yaml};
 use crate::report::Findings;
 
-/// The critical alerts of kube-prometheus that fire falsely while a job is missing.
+/// The critical alerts of kube-prometheus that fire falsely while the scrape job that they depend on is missing.
 ///
 /// The monitors of those jobs send the pod's token, so they are refused in an untrusted namespace. That happens, for
 /// example, when somebody tries Quorate beside kube-prometheus.
@@ -56,7 +56,7 @@ impl Destination for Rules {
         });
         let mut groups = Vec::new();
         let mut findings = Findings::default();
-        // Lines and columns are left out, because users never see this generated text.
+        // The messages leave out line and column numbers, because users never see the generated manifest.
         match file {
             Ok(file) => {
                 groups.extend(file.documents.into_iter().flat_map(|document| document.groups));
@@ -137,7 +137,8 @@ fn each<'a>(parent: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mut Va
     items.into_iter().flatten()
 }
 
-/// Lets each of [`NEED_TRUSTED_MONITORS`] fire only if the series that it needs were scraped in the last day.
+/// Rewrites each alert in [`NEED_TRUSTED_MONITORS`] so that it fires only if the series that it needs were scraped in
+/// the last day.
 fn require_scraped_jobs(spec: &mut Value) {
     for rule in each(spec, "groups").flat_map(|group| each(group, "rules")) {
         if !NEED_TRUSTED_MONITORS.contains(&text(&rule["alert"])) {

@@ -50,7 +50,7 @@ pub(crate) struct Jobs {
     pub jobs: Vec<FedJob>,
 }
 
-/// The owner of a monitor.
+/// The tenant that a monitor belongs to, and whether the monitor is trusted.
 #[derive(Clone, Copy)]
 pub(crate) struct Owner<'a> {
     pub tenant: &'a str,
@@ -120,9 +120,9 @@ struct Draft {
     /// The path of the job's fields in the monitor.
     path: String,
     job: Keys,
-    /// The monitor's fields that the job has under other names.
+    /// The monitor's fields that are copied to the job, each with its key in the job.
     names: &'static [(&'static str, &'static str)],
-    /// The monitor's own relabelings in the job, each with its path.
+    /// The relabeling rules of the job that are written in the monitor, each with its path in the monitor.
     rules: Vec<(String, Value)>,
 }
 
@@ -155,7 +155,7 @@ impl Draft {
         rules
     }
 
-    /// Sets `relabel_configs`: the operator's rules, and then the monitor's own in `field`.
+    /// Sets `relabel_configs` to the `generated` rules, followed by the rules in the monitor's `field`.
     fn relabel(&mut self, generated: Vec<Value>, fields: &mut Fields<'_>, field: &str) {
         let first = json!({"source_labels": ["job"], "target_label": "__tmp_prometheus_job_name"});
         let all = [vec![first], generated, self.own_rules(fields, field)].concat();

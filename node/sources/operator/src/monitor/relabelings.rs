@@ -41,7 +41,7 @@ impl TargetLabels {
         }
     }
 
-    /// The `relabel_configs` that come before an endpoint's own.
+    /// Returns the generated `relabel_configs`, which come before the rules that are written in the endpoint.
     pub(super) fn relabelings(&self, endpoint: &mut Fields<'_>) -> Vec<Value> {
         let port = self.port(endpoint);
         let keep_port = port

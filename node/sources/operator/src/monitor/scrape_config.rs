@@ -8,8 +8,8 @@ use super::{Context, Draft};
 use crate::object::{items, text, to_yaml};
 use crate::spec::{Fields, Keys, put, snake_case};
 
-/// The maximum number of service discovery entries in one object, since each runs on every node. An entry for
-/// Kubernetes counts once for each namespace that it names.
+/// The maximum number of service discovery entries in one object. They are limited because each runs on every node. An
+/// entry for Kubernetes counts once for each namespace that it names.
 const MAX_DISCOVERIES: usize = 32;
 
 const OF_JOB: [(&str, &str); 10] = [
@@ -33,7 +33,7 @@ const DISCOVERIES: [&str; 7] = [
     "httpSDConfigs",
     "kubernetesSDConfigs",
 ];
-/// The fields of a discovery that name a Secret.
+/// The fields of a discovery that name a Secret, each with Prometheus's key for the Secret's value.
 const SECRETS: [(&str, &str); 3] = [
     ("tokenRef", "token"),
     ("accessKey", "access_key"),
@@ -115,7 +115,7 @@ fn discovery(mut fields: Fields<'_>, context: &mut Context<'_>) -> Value {
     let mut entry = Value::Object(keys);
     // Check the converted keys rather than the original fields, because several spellings of a field lead to one key.
     let interval = quorate_config::duration::parse(text(&entry["refresh_interval"]));
-    // Zero stands for the default.
+    // Zero is allowed, because it stands for the default.
     if interval.is_some_and(|interval| (1..1_000).contains(&interval.as_millis())) {
         fields.error("refreshInterval", "expected at least 1s");
     }
@@ -135,8 +135,8 @@ fn names_file(entry: &Value) -> bool {
     file_key(&to_yaml(&entry)) != Ok(None)
 }
 
-/// Whether a Kubernetes discovery is allowed. If it uses this node's service account, it must not see more than a
-/// monitor in the same namespace could.
+/// Whether a Kubernetes discovery is allowed. If its owner is untrusted and it uses this node's service account, it
+/// must not see more than a monitor in the same namespace could.
 fn may_discover(entry: &Value, Context { owner, config, .. }: &Context<'_>) -> bool {
     let is_own = |namespace: &str| config.tenant_of(namespace) == Some(owner.tenant);
     let names = items(&entry["namespaces"]["names"]);

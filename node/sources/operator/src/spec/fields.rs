@@ -107,7 +107,8 @@ impl<'a> Fields<'a> {
         self.entries.keys().cloned().collect()
     }
 
-    /// Moves fields to the keys that a scrape job has for them. Their values are checked when the job is read.
+    /// Moves fields into `keys`, under new names. `names` has pairs of a field and its key. The values are checked
+    /// later, when `keys` is parsed.
     pub(crate) fn rename(&mut self, names: &[(&str, &str)], keys: &mut Keys) {
         for (field, key) in names {
             if let Some(value) = self.take(field) {
@@ -116,14 +117,14 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Moves all remaining fields to `keys`, converting their names and those of nested fields to snake case. They are
-    /// checked when the keys are read.
+    /// Moves all remaining fields to `keys`, converting their names and those of nested fields to snake case. Null and
+    /// empty texts are left out. The values are checked later, when `keys` is parsed.
     pub(crate) fn finish_into(&mut self, keys: &mut Keys) {
         keys.extend(with_snake_case_keys(std::mem::take(&mut self.entries)));
     }
 
-    /// Reports the fields that weren't read as errors. The CRD doesn't validate child routes, and if a route's mistyped
-    /// matchers were ignored, the route would match all alerts.
+    /// Reports each field that wasn't read as an error. This is for child routes and matchers. The CRD doesn't validate
+    /// child routes, and if a route's mistyped matchers were ignored, the route would match all alerts.
     pub(crate) fn finish_strictly(self) {
         for key in self.entries.keys() {
             self.error(key, "this field is unknown");

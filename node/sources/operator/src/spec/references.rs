@@ -1,4 +1,5 @@
-//! The Secrets, ConfigMaps and files that fields name, and the keys of `http_config` that are made of them.
+//! Resolves the Secrets, ConfigMaps and files that an object's fields name, and builds the keys of `http_config` from
+//! them.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ const MAX_SOURCES: usize = 64;
 pub(crate) struct References<'a> {
     namespace: &'a str,
     may_name_files: bool,
-    /// The sources that have been read, or `None` if nothing has been read.
+    /// The contents of the Secrets and ConfigMaps. It is `None` if the object is only validated, without reading them.
     secrets: Option<&'a Secrets>,
     /// The sources that the object names.
     sources: BTreeSet<Source>,
@@ -37,8 +38,8 @@ impl<'a> References<'a> {
         }
     }
 
-    /// Returns the result of reading the object. `build` runs if there is no error so far and all sources are read, and
-    /// may add findings.
+    /// Returns the result of reading the object. `build` runs only if there is no error so far and all sources have
+    /// been read. It may add findings.
     pub(crate) fn finish<T>(
         self,
         mut findings: Findings,
@@ -107,7 +108,7 @@ impl<'a> References<'a> {
         }
     }
 
-    /// Reads TLS and the proxy, which an endpoint and its `oauth2` both have.
+    /// Reads the TLS and proxy settings, which an endpoint and its `oauth2` both have.
     pub(crate) fn connection(&mut self, fields: &mut Fields<'_>, keys: &mut Keys) {
         fields.rename(
             &[
@@ -195,7 +196,8 @@ impl<'a> References<'a> {
         }
     }
 
-    /// The value that a name and a key refer to.
+    /// Returns the value that a reference's `name` and `key` select. Returns `None` if the reference is empty or has an
+    /// error, or if its source hasn't been read yet.
     fn value(&mut self, mut reference: Fields<'_>, kind: SourceKind) -> Option<String> {
         let name = reference.text("name").unwrap_or_default();
         let key = reference.text("key").unwrap_or_default();
