@@ -23,14 +23,14 @@ use crate::group::{self, Change, Group, WIDEST_LIMITS};
 use crate::schedule::Schedule;
 
 pub(crate) const KIND: DocumentKind = DocumentKind::PushGroup;
-/// The label under which writes are counted.
+/// The value of the label `protocol` in the metrics that count writes.
 const PROTOCOL: &str = "pushgateway";
-/// A larger body takes milliseconds to parse, so it is parsed off the async worker.
+/// The size above which a body is parsed off the async worker, because parsing it takes milliseconds.
 pub(crate) const LARGE_BYTES: usize = 64 << 10;
 /// The number of locks, and so the maximum number of changes that a node works on at once.
 const LOCKS: usize = 32;
 
-/// The groups, as this node serves them.
+/// The service that changes and lists the pushed groups on this node.
 pub struct Pushgateway {
     pub(crate) documents: DocumentStore,
     pub(crate) write: Arc<dyn WriteApi>,
@@ -136,13 +136,13 @@ impl Pushgateway {
             else {
                 continue;
             };
-            // If the change was slow, a rewrite may have stored the old group at a later timestamp. In that case,
-            // repeat the change.
+            // If the change was slow, the periodic rewrite may meanwhile have stored the old group's samples at a later
+            // timestamp, which would hide the new samples. In that case, repeat the change.
             if self.schedule.due_ms(self.clock.now_ms()) >= group.time_ms {
                 continue;
             }
             let report = self.store(caller, &batch).await?;
-            // If this fails, the next rewrite removes the ended series.
+            // An error is ignored, because the next periodic rewrite removes the ended series too.
             let _ = self.forget_ended(caller, group, revision).await;
             return Ok(report);
         }
@@ -177,10 +177,11 @@ impl Pushgateway {
         let group = old.after(change, self.clock.now_ms())?;
         let limits = self.write.decode_limits(&caller.tenant);
         group.fill(batch, group.time_ms, &limits)?;
-        // `limits` don't apply here, because the stale markers may have taken the batch beyond them already. The
-        // metadata is bounded by the size limit of the body.
+        // Use the widest limits instead of `limits`, because the stale markers may already have taken the batch beyond
+        // `limits`. The metadata is bounded by the size limit of the body.
         exposition.describe(batch, &WIDEST_LIMITS)?;
-        // Ended series are not checked: a lowered limit must not keep a group from being replaced.
+        // Validate the series, except for those that only get a stale marker: a lowered limit must not keep a group
+        // from being replaced.
         let mut canonical = Vec::new();
         for series in batch.iter().take(batch.len() - group.ended.len()) {
             series
@@ -190,7 +191,8 @@ impl Pushgateway {
         Ok(group)
     }
 
-    /// Stores the group and returns its new revision, or `None` if another change came first.
+    /// Stores the group and returns its new revision. Returns `None` if the stored revision isn't `expected`, which
+    /// means that another change came first.
     pub(crate) async fn replace(
         &self,
         caller: &Caller,
@@ -219,7 +221,7 @@ impl Pushgateway {
         }
     }
 
-    /// Removes the ended series from a group. Call it only after the stale markers of this revision are stored.
+    /// Clears a group's list `ended`. Call this only after the stale markers of this revision are stored.
     pub(crate) async fn forget_ended(
         &self,
         caller: &Caller,

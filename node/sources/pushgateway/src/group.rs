@@ -55,7 +55,7 @@ pub(crate) struct Group {
     pub ttl_ms: Option<i64>,
     /// The group's metrics. A deleted group has none.
     pub families: Families,
-    /// Series whose stale markers may not be stored yet.
+    /// The series that were removed from the group, and whose stale markers may not be stored yet.
     pub ended: BTreeSet<Series>,
 }
 
@@ -147,7 +147,8 @@ impl Group {
         if pushed_ms > 0 { pushed_ms } else { failed_ms }
     }
 
-    /// Whether the clock was set back since the group last changed.
+    /// Whether the group's time is more than `MAX_CLOCK_LAG_MS` ahead of `now_ms`, as happens if the clock was set back
+    /// after the last change.
     pub(crate) fn is_ahead_of(&self, now_ms: i64) -> bool {
         self.time_ms > now_ms + MAX_CLOCK_LAG_MS && !quorate_fault::mutant!("pushed_group_stays_ahead")
     }
@@ -181,8 +182,8 @@ impl Group {
         self.families.values().flat_map(|family| &family.samples)
     }
 
-    /// Replaces the content of `batch` by the group's samples at `time_ms`, followed by its stale markers at the
-    /// group's own time. `limits` bound only the samples.
+    /// Replaces the content of `batch` by the group's samples at the argument `time_ms`, followed by its stale markers
+    /// at `self.time_ms`. `limits` bound only the samples.
     pub(crate) fn fill(
         &self,
         batch: &mut Batch,

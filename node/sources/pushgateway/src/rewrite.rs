@@ -16,7 +16,7 @@ use crate::gateway::{KIND, LARGE_BYTES, Pushgateway, removal};
 use crate::group::{Change, Group};
 use crate::metrics::RewriteMetrics;
 
-/// The timeout for the groups of one tenant.
+/// The timeout for rewriting all groups of one tenant.
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// The maximum number of tenants that are written concurrently. Concurrency keeps a tenant that exceeds its rate limit
 /// from holding up the others.
@@ -123,8 +123,8 @@ impl Rewriter {
                 continue;
             }
             if let Err(error) = group.fill(&mut one, time_ms, &limits) {
-                // The group exceeds a limit that was lowered after its push. The tenant's other groups are still
-                // rewritten.
+                // The group exceeds a limit that was lowered after its push. Skip it, so that the tenant's other groups
+                // are still rewritten.
                 self.metrics.failed(Some(&caller.tenant), &error.into());
                 if self.gateway.has_expired(&group) {
                     unfinished.push(document);
@@ -156,8 +156,8 @@ impl Rewriter {
     }
 
     /// Cleans up after a group's stale markers are stored. Depending on the group, this removes a deleted group,
-    /// corrects times in the future, expires the group, or forgets its ended series. A push that arrived meanwhile
-    /// takes precedence.
+    /// corrects times in the future, expires the group, or clears its list `ended`. A push that arrived meanwhile takes
+    /// precedence.
     async fn finish(&self, caller: &Caller, document: &Document, batch: &mut Batch) -> Result<(), ApiError> {
         let mut group = Group::decode(&document.body)?;
         if group.families.is_empty() {

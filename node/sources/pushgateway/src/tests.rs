@@ -14,7 +14,7 @@ const PROTOBUF: ExpositionFormat = ExpositionFormat::Protobuf {
     native_histograms: true,
     classic_too: true,
 };
-/// `h`, with three observations in the buckets 1 and 2 of schema 1.
+/// The protobuf encoding of a native histogram `h`, with three observations in the buckets 1 and 2 of schema 1.
 const NATIVE: &[u8] =
     b"\x17\x0a\x01h\x18\x04\x22\x10\x3a\x0e\x08\x03\x28\x02\x62\x04\x08\x02\x10\x02\x68\x02\x68\x02";
 
@@ -153,8 +153,8 @@ fn a_group_follows_a_clock_that_is_set_back() {
 }
 
 proptest! {
-    /// A deletion ends all series even if no stale marker was stored in between. It also needs no room, so a full table
-    /// accepts it.
+    /// A deletion gives a stale marker to every series that was ever pushed, even if no marker was stored between the
+    /// pushes. It also makes the document smaller, so it succeeds even if the space for documents is full.
     #[test]
     fn a_deletion_ends_all_that_was_ever_pushed(pushes in prop::collection::vec(("[a-d]", any::<bool>()), 1..8)) {
         let mut group = empty();

@@ -1,5 +1,5 @@
-//! Discovers the Alertmanagers of a set in the same way as scrape targets, and connects to them with the set's HTTP
-//! settings.
+//! Discovers the Alertmanagers of a *set*, which is one entry of `alertmanagers`, in the same way as scrape targets.
+//! Also connects to them with the set's HTTP settings.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub struct FoundAlertmanagers {
     pub problems: Vec<String>,
 }
 
-/// Follows the sources of a set until it is dropped.
+/// Runs the discovery sources of a set, until this value is dropped.
 pub struct AlertmanagerDiscovery {
     set: Arc<AlertmanagerSet>,
     updates: Vec<watch::Receiver<Option<Arc<Discovered>>>>,

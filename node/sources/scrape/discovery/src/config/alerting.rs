@@ -47,7 +47,7 @@ impl PartialEq for AlertingConfig {
 }
 
 impl AlertingConfig {
-    /// Whether the section has no effect: alerts keep their labels and go to no Alertmanager.
+    /// Whether these settings have no effect: alerts keep their labels and go to no Alertmanager.
     pub fn is_empty(&self) -> bool {
         self.external_labels.is_empty() && self.text.0.is_empty()
     }
@@ -93,7 +93,7 @@ pub struct AlertmanagerSet {
     pub alert_relabelling: Relabelling,
     text: SecretText,
     pub(crate) scheme: &'static str,
-    /// Where alerts are posted.
+    /// The URL path to which alerts are posted.
     pub(crate) path: String,
     pub(crate) timeout: Duration,
     pub(crate) relabelling: Relabelling,

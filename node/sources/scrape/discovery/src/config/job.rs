@@ -24,9 +24,9 @@ pub struct Settings {
     protocols: Vec<Protocol>,
     validation_scheme: Option<&'static str>,
     escaping_scheme: Option<&'static str>,
-    /// Only `global` has this key.
+    /// The external labels. Only `global` has this key.
     pub external_labels: Labels,
-    /// The largest body after decompression, in bytes.
+    /// The maximum size of a body after decompression, in bytes.
     pub body_size_limit: Option<usize>,
     /// The maximum number of samples in a scrape, after relabelling.
     pub sample_limit: Option<usize>,
@@ -34,9 +34,9 @@ pub struct Settings {
     pub target_limit: Option<usize>,
     /// The maximum number of labels of a series.
     pub label_limit: Option<usize>,
-    /// The longest label name, in bytes.
+    /// The maximum length of a label name, in bytes.
     pub label_name_length_limit: Option<usize>,
-    /// The longest label value, in bytes.
+    /// The maximum length of a label value, in bytes.
     pub label_value_length_limit: Option<usize>,
     /// The maximum number of dropped targets that are shown.
     pub keep_dropped_targets: Option<usize>,
@@ -104,7 +104,7 @@ impl Settings {
         ] {
             *limit = fields.count(key).or(*limit);
         }
-        // Prometheus 2 has this name for the key.
+        // `scrape_classic_histograms` is the name of this key in Prometheus 2.
         new.always_scrape_classic_histograms |= fields.switch("scrape_classic_histograms") == Some(true);
         for (key, is_on) in [
             ("scrape_native_histograms", &mut new.scrape_native_histograms),
@@ -170,7 +170,7 @@ pub struct Job {
     pub name: String,
     /// The normalised YAML of the job, with its secrets.
     pub text: String,
-    /// The keys that `global` may have too.
+    /// The settings that the job can inherit from `global`.
     pub settings: Settings,
     /// `http` or `https`.
     pub scheme: &'static str,

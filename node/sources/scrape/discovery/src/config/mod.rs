@@ -23,7 +23,8 @@ pub use resolution::Resolution;
 use crate::discovery::Source;
 use crate::keys::{Reading, plain_text, rewrite};
 
-/// The keys whose values, or nested values, are secrets, in lower case. The last four are common in `params`.
+/// The keys, in lower case, whose values are secrets, including all values nested below them. The last four are common
+/// in `params`.
 const SECRET_KEYS: [&str; 13] = [
     "password",
     "credentials",
@@ -113,7 +114,8 @@ impl ScrapeConfig {
         }
     }
 
-    /// Reads a file whose section `alerting` is ignored, whatever it holds, with a warning that says `why`.
+    /// Parses a file, but ignores its section `alerting`, whatever that holds. If the section exists, a warning gives
+    /// `why` as the reason.
     pub fn read_without_alerting(
         text: &str,
         reading: &Reading,
@@ -156,7 +158,7 @@ impl ScrapeConfig {
         self.jobs.iter().map(|job| job.name.clone()).collect()
     }
 
-    /// Whether the configuration has no job and says nothing about alerts.
+    /// Whether the configuration has no job and no alerting settings.
     pub fn is_empty(&self) -> bool {
         self.jobs.is_empty() && self.alerting.is_empty()
     }
@@ -284,7 +286,8 @@ fn refuse_masks(node: &Node, diagnostics: &Diagnostics) {
     });
 }
 
-/// The value, or the mask if the key's name says that it is a secret.
+/// Returns `value` as it may be shown: `<secret>` if the key is known to hold a secret and the value isn't empty, and
+/// unchanged otherwise.
 pub fn shown<'a>(key: &str, value: &'a str) -> &'a str {
     let is_secret = SECRET_KEYS.iter().any(|secret| secret.eq_ignore_ascii_case(key));
     if is_secret && !value.is_empty() {
@@ -294,7 +297,8 @@ pub fn shown<'a>(key: &str, value: &'a str) -> &'a str {
     }
 }
 
-/// A configuration with `<secret>` in the place of passwords, tokens and keys.
+/// Returns a configuration's text with `<secret>` in the place of passwords, tokens and keys. Returns an empty text if
+/// the configuration isn't valid YAML.
 pub fn hide_secrets(text: &str) -> String {
     let Some(mut root) = Node::parse(text)
         .ok()

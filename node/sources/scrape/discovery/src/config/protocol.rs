@@ -5,7 +5,7 @@ use crate::keys::{ValueError, named};
 const PROTOBUF: &str =
     "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited";
 
-/// Names in `scrape_protocols` and media types, the best first.
+/// The name of each protocol in `scrape_protocols`, with its media type. The most preferred protocol comes first.
 const PROTOCOLS: [(&str, &str); 5] = [
     ("PrometheusProto", PROTOBUF),
     (

@@ -12,7 +12,7 @@ pub struct Resolution {
 }
 
 /// Returns the finest schema whose buckets grow at least by this factor, or the coarsest schema if there is no such
-/// schema. `None` means that any schema is allowed.
+/// schema. Returns `None`, which allows any schema, if the factor isn't above 1.
 pub(super) fn schema_of_factor(factor: f64) -> Option<i32> {
     let is_wide_enough = |schema: &i32| f64::from(-*schema).exp2().exp2() >= factor;
     let finest = (MIN_SCHEMA..=MAX_SCHEMA).rfind(is_wide_enough);

@@ -180,7 +180,7 @@ impl Consul {
     }
 }
 
-/// The worst status of all checks.
+/// Returns the worst status among the checks.
 fn health(checks: &[Value]) -> &'static str {
     let mut ids = checks.iter().map(|check| text(check, "/CheckID"));
     if ids.any(|id| id == "_node_maintenance" || id.starts_with("_service_maintenance:")) {

@@ -18,13 +18,13 @@ use crate::options::ScrapeOptions;
 
 /// The timeout of one request.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
-/// The longest wait after a failure. It is short, because a node that has just started has no targets until an attempt
+/// The maximum wait after a failure. It is short, because a node that has just started has no targets until an attempt
 /// succeeds.
 pub(super) const RETRY: Duration = Duration::from_secs(5);
 
-/// When a new source replaces an old source, this is how long the new source may keep failing before the old source's
-/// targets are removed. By then, a node that can read the new source has taken the targets over. So this node writes no
-/// stale markers for targets that still exist.
+/// How long the targets of a replaced source are kept while the source that replaces it keeps failing. Within this
+/// time, a node that can read the new source takes the targets over. So this node writes no stale markers for targets
+/// that still exist.
 pub(super) const HANDOVER: Duration = Duration::from_secs(10);
 
 /// The targets of a source. After a failure, these are the targets of the last successful refresh.
@@ -34,7 +34,8 @@ pub struct Discovered {
     pub targets: Vec<Labels>,
     /// The message of the last error, which users see beside the targets.
     pub problem: Option<String>,
-    /// Set while the source has never been read. Until this time, a job keeps the targets of its former sources.
+    /// The time until which a job keeps the targets of its former sources. It is `None` once this source has been read
+    /// successfully.
     pub incomplete_until: Option<Instant>,
 }
 
@@ -62,13 +63,14 @@ pub(super) struct Discoverer {
 }
 
 impl Discoverer {
-    /// Counts the error, and [shows](Self::show) the result.
+    /// Counts the error, if there is one, and passes the result to [`show`](Self::show).
     pub(super) fn publish(&self, targets: Vec<Labels>, error: Option<impl Display>) {
         self.failures.inc_by(u64::from(error.is_some()));
         self.show(targets, error);
     }
 
-    /// Wakes the subscribers if the targets or the error have changed.
+    /// Records the outcome in the discovery health, and publishes it to the subscribers if the targets or the error
+    /// have changed.
     pub(super) fn show(&self, targets: Vec<Labels>, error: Option<impl Display>) {
         let mut provider = self.provider.lock();
         match error {
@@ -140,7 +142,8 @@ impl Discoverer {
 fn until_refresh(now: Duration, interval: Duration, phase: u64) -> Duration {
     let into_ns = (now.as_nanos() + u128::from(phase)).checked_rem(interval.as_nanos());
     let left = interval - Duration::from_nanos(into_ns.and_then(|ns| ns.try_into().ok()).unwrap_or(0));
-    // A timer that is slightly ahead of the wall clock must not cause a second refresh.
+    // Skip a refresh that is due almost at once. A timer that is slightly ahead of the wall clock would otherwise cause
+    // a second refresh.
     if left < interval / 100 {
         left.saturating_add(interval)
     } else {

@@ -16,7 +16,7 @@ use super::meta::{Meta, items, text};
 use crate::http_client::{HttpClient, HttpError, blocking, with_query};
 use crate::keys::{Keys as _, Reading};
 
-/// The longest chain of containers that share each other's network. The bound also ends a cycle.
+/// The maximum length of a chain of containers that each use the network of the next. The bound also ends a cycle.
 const MAX_SHARING_DEPTH: usize = 16;
 
 /// Why the containers of a daemon can't be listed.
@@ -124,7 +124,8 @@ impl Docker {
         blocking(move || addressing.targets(&containers, &networks, max_bytes)).await
     }
 
-    /// The base URL with the daemon's own API version. Daemons refuse both older and newer versions.
+    /// Returns the base URL with the daemon's own API version, if the daemon reports one. A fixed version wouldn't
+    /// work, because daemons refuse versions that are too old or too new.
     async fn api(&self, max_bytes: usize) -> Result<String, HttpError> {
         let get = (Method::GET, Bytes::new());
         let url = format!("{}/_ping", self.base);

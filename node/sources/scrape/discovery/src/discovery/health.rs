@@ -1,4 +1,5 @@
-//! Tracks which providers of service discovery fail on this node. A node with more failures than another gives up its
+//! Tracks which providers of service discovery fail on this node. A *provider* is anything that must be read to find
+//! targets, such as a discovery source or a Kubernetes watch. A node with more failures than another gives up its
 //! targets (SCR-3).
 
 use std::collections::BTreeMap;
@@ -27,7 +28,7 @@ struct Failures {
     by_provider: BTreeMap<u64, Failure>,
 }
 
-/// The providers of a node that don't have their current targets.
+/// The counts of a node's providers whose targets are missing or out of date.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct FailingProviders {
     /// The number of providers that have not been read since they were started.
@@ -37,8 +38,8 @@ pub struct FailingProviders {
 }
 
 impl FailingProviders {
-    /// Returns the score by which nodes are compared. An unread provider outweighs the stale providers, so a node that
-    /// restarts during an outage counts as worse than the other nodes.
+    /// Returns the score by which nodes are compared, where higher is worse. An unread provider weighs more than a
+    /// stale one, so a node that restarts during an outage counts as worse than the other nodes.
     pub fn weight(self) -> u32 {
         if mutant!("unread_discovery_weighs_nothing") {
             return self.stale;
@@ -128,7 +129,7 @@ impl ProviderHealth {
         self.is_read
     }
 
-    /// Notes that the provider has its current targets.
+    /// Records a successful read, after which the provider's targets are up to date.
     pub fn note_success(&mut self) {
         self.is_read = true;
         self.recovered_at.get_or_insert_with(Instant::now);

@@ -5,7 +5,7 @@ use quorate_yaml::Fields;
 
 use crate::keys::ValueError;
 
-/// The key `port`, as a text.
+/// Reads the key `port`, and returns it as a text. The default is 80.
 pub(super) fn read_port(fields: &mut Fields<'_>) -> String {
     let port = fields.read("port", |text| {
         text.parse::<u16>()
@@ -14,7 +14,7 @@ pub(super) fn read_port(fields: &mut Fields<'_>) -> String {
     port.unwrap_or(80).to_string()
 }
 
-/// An entry of `filters`. Only the provider interprets it.
+/// An entry of `filters`. It is passed on to EC2 or Docker without being interpreted.
 pub(super) struct Filter {
     pub name: String,
     pub values: Vec<String>,

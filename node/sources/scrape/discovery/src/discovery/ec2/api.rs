@@ -13,7 +13,7 @@ use crate::http_client::HttpClient;
 /// The maximum length of an error code. All of AWS's codes are shorter.
 const MAX_CODE_BYTES: usize = 64;
 
-/// Reads a key with the URL of a service. `scheme` is the default for a host without one.
+/// Reads the URL of a service from `key`. `scheme` is used if the value has no scheme.
 pub(super) fn read_url(fields: &mut Fields<'_>, key: &str, scheme: &str) -> Option<String> {
     let url = fields.read(key, |text| {
         let (scheme, address) = text.split_once("://").unwrap_or((scheme, text));

@@ -21,8 +21,8 @@ use super::error::Ec2Error;
 use crate::http_client::{HttpClient, HttpError, blocking, escape_path};
 use crate::keys::{Reading, read_file};
 
-/// How long credentials are cached. The credentials of a role are valid for 15 minutes, and credentials from the
-/// metadata service are valid for at least 5 more minutes.
+/// How long credentials are cached. This is shorter than their validity: the credentials of a role last 15 minutes, and
+/// credentials from the metadata service last at least 5 minutes after they are fetched.
 const CACHE_FOR: Duration = Duration::from_secs(240);
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
 /// The timeout for the metadata service, which is on the machine itself.
@@ -170,7 +170,8 @@ impl Identity {
         Ok(credentials)
     }
 
-    /// Looks for credentials in the same order as AWS's libraries. A `profile` in the configuration comes first.
+    /// Looks for credentials in the same order as AWS's libraries. If the configuration names a `profile`, only the
+    /// credentials file is used.
     async fn of_environment(&self, environment: &Environment, region: &str) -> Result<Credentials, Ec2Error> {
         if self.profile.is_none() {
             let names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
@@ -181,8 +182,8 @@ impl Identity {
                 .get("AWS_WEB_IDENTITY_TOKEN_FILE")
                 .zip(environment.get("AWS_ROLE_ARN"))
             {
-                // The token is a secret that is sent unchanged, so the scrape configuration must not control where or
-                // how it is sent.
+                // Use a separate client. The token is a secret that is sent as it is, so the scrape configuration must
+                // not control where or how it is sent.
                 let client = HttpClient::new(HttpConfig {
                     follow_redirects: false,
                     proxy_from_environment: Some(true),

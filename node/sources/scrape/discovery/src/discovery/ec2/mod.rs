@@ -35,7 +35,8 @@ pub(super) struct Ec2 {
     endpoint: Option<String>,
     client: HttpClient,
     identity: Identity,
-    /// Whether the configuration is a local file of the process, as for an agent.
+    /// Whether the configuration is a local file of the process, as for an agent. Such a configuration may always use
+    /// the process's own credentials.
     is_own_file: bool,
     /// The filters, as parameters of `DescribeInstances`.
     filters: BTreeMap<String, String>,
@@ -159,8 +160,8 @@ impl Ec2 {
         Err(Ec2Error::TooManyPages { max_pages: MAX_PAGES })
     }
 
-    /// Returns the availability zones, or none if the request fails. Many policies allow only `DescribeInstances`, and
-    /// targets then just lack one label.
+    /// Returns the availability zones, or an empty map if the request fails. That is no error, because many IAM
+    /// policies allow only `DescribeInstances`, and targets then just lack one label.
     async fn zones(&self, call: &Call<'_>, credentials: &Credentials, max_bytes: usize) -> Arc<Zones> {
         if let Some(known) = self.zones.lock().clone() {
             return known;

@@ -92,7 +92,8 @@ fn describe_interfaces<'a>(meta: &mut Meta, instance: &'a Value) -> Option<&'a s
         if seen.insert(subnet) {
             subnets.push(subnet);
         }
-        // An address is listed at the index of its device. Parsing the index as `u8` bounds the length of the list.
+        // A primary IPv6 address is listed at the index of its network device. Parsing the index as `u8` bounds the
+        // length of the list.
         let index = text(interface, "/attachment/deviceIndex")
             .parse::<u8>()
             .map(usize::from);

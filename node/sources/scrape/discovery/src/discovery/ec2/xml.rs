@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::error::Ec2Error;
 
-/// The deepest nesting that is accepted. Real responses have about ten levels.
+/// The maximum depth of nesting. Real responses have about ten levels.
 const MAX_DEPTH: usize = 32;
 
 /// Returns the content of the document's element `root`. Child elements named `item` become a list, and other child

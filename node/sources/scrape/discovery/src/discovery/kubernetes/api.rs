@@ -21,8 +21,8 @@ pub const MAX_OBJECT_BYTES: usize = 4 << 20;
 /// The parameters of a request that select objects.
 pub type Selector = Vec<(&'static str, String)>;
 
-/// Why a request failed. Only the errors of writes quote the response. That is safe because tenants can't choose the
-/// server that a write goes to.
+/// Why a request failed. Only the errors of writes quote the response, because a response could reveal data of any
+/// server that a tenant names. Tenants can't choose the server that a write goes to.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// There is no response, or the response has a status that no other variant covers.
@@ -36,7 +36,7 @@ pub enum ApiError {
         /// The response's header `Retry-After`.
         retry_after: Option<Duration>,
     },
-    /// The account may not do this.
+    /// The status is 403: the account lacks the permission for a read.
     #[error(
         "{}; the account needs `list` and `watch` there",
         HttpError::Status(StatusCode::FORBIDDEN)
@@ -141,7 +141,7 @@ pub struct Collection {
     pub path: String,
     /// The selector that chooses among the objects at the path.
     pub selector: Selector,
-    /// The largest page of a list, and the largest event of a watch.
+    /// The maximum size of one page of a list, and of one event of a watch.
     pub max_bytes: usize,
 }
 
@@ -282,7 +282,7 @@ pub(super) struct Watch {
     pub version: String,
     /// The streamed response, or `None` once the watch has ended.
     response: Option<StreamedResponse>,
-    /// The beginning of the next event. Each event is a line.
+    /// The bytes of the next event that have arrived so far. Each event is a line.
     unread: Vec<u8>,
     max_bytes: usize,
 }
@@ -324,7 +324,7 @@ impl Watch {
         Ok(Some(events))
     }
 
-    /// Returns the next whole lines, and at the end of the response whatever is left.
+    /// Returns the next complete lines. At the end of the response, returns the remaining bytes, and after that `None`.
     async fn lines(&mut self) -> Result<Option<Vec<u8>>, ApiError> {
         let Some(response) = &mut self.response else {
             return Ok(None);

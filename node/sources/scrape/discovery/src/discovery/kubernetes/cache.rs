@@ -30,7 +30,7 @@ pub(super) struct Cache {
     health: ProviderHealth,
 }
 
-/// The reflectors of some caches on one API server. They end when this is dropped.
+/// The reflectors that fill some caches from one API server. They end when this value is dropped.
 pub(super) struct Reflectors {
     updates: mpsc::Receiver<(usize, Update<Entry, ApiError>)>,
     _tasks: Vec<AbortOnDropHandle<()>>,
@@ -72,11 +72,11 @@ impl Reflectors {
     }
 }
 
-/// Returns the objects that targets of `role` can be made of.
+/// Returns the cached objects from which the targets of `role` are built.
 ///
-/// A namespace is left out until all caches that provide labels for its targets have had a response. Otherwise a
-/// temporary failure would give these targets different labels here than on other nodes. A forbidden list counts as
-/// empty, because it is forbidden for every node.
+/// The objects of kind `role` in a namespace are left out until all caches that provide labels for their targets have
+/// been listed. Otherwise a temporary failure would give these targets different labels here than on other nodes. A
+/// forbidden list counts as empty, because it is forbidden for every node.
 pub(super) fn usable(caches: &[Cache], role: Resource) -> Objects {
     let missing: Vec<&str> = caches
         .iter()
@@ -93,7 +93,7 @@ pub(super) fn usable(caches: &[Cache], role: Resource) -> Objects {
         .collect()
 }
 
-/// One message with each distinct error and the paths that have it.
+/// Returns one message that lists each distinct error with the paths that fail with it, or `None` if nothing fails.
 pub(super) fn problems(caches: &[Cache]) -> Option<String> {
     let mut paths = BTreeMap::<String, Vec<String>>::new();
     for cache in caches {

@@ -12,7 +12,7 @@ use quorate_yaml::{Node, Value};
 
 use crate::keys::{FileError, ForbiddenPath, Reading, parse_flag, read_file};
 
-/// The keys of a user entry that are refused. If such a key were ignored, the login would use different credentials
+/// The keys of a user entry that are refused. If such a key were ignored, the requests would use different credentials
 /// from those that the file asks for.
 const UNSUPPORTED: [&str; 3] = ["exec", "auth-provider", "as"];
 
@@ -148,7 +148,8 @@ impl Kubeconfig {
         })
     }
 
-    /// The text in `KEY-data`, or else the file that `KEY` names.
+    /// Returns either the PEM text that `KEY-data` holds in base64 or, if that key is absent, the path of the file that
+    /// `KEY` names.
     fn pem(
         &self,
         section: Section<'_>,
@@ -185,7 +186,7 @@ impl Kubeconfig {
     }
 }
 
-/// A mapping, if there is one. Unknown keys are not errors, and empty values count as absent.
+/// A YAML mapping, or `None` if it is absent. Unknown keys are not errors, and empty values count as absent.
 #[derive(Clone, Copy)]
 struct Section<'a>(Option<&'a Node>);
 
@@ -212,7 +213,8 @@ impl<'a> Section<'a> {
             .ok_or_else(|| self.error(key, KeyProblem::Missing))
     }
 
-    /// Returns the context, cluster or user that is named by the value of `key` in `by`.
+    /// Looks up an entry of the kubeconfig, which is `self`. `kind` is `context`, `cluster` or `user`, and the entry's
+    /// name is the value of `key` in the section `by`.
     fn entry(self, kind: &'static str, by: Section<'_>, key: &str) -> Result<Section<'a>, KubeconfigError> {
         let name = by.required(key)?;
         let items: &[Node] = match self.get(&format!("{kind}s")).map(|node| &node.value) {

@@ -35,7 +35,7 @@ use crate::keys::{Keys as _, Reading, named};
 /// rollout changes many objects at once.
 const COLLECT_FACTOR: u32 = 20;
 const MIN_COLLECT: Duration = Duration::from_millis(250);
-/// The longest time for which changes are collected. Prometheus collects them for this long.
+/// The maximum time for which changes are collected. Prometheus always collects them for this long.
 const MAX_COLLECT: Duration = Duration::from_secs(5);
 
 const ROLES: [(&str, Resource); 6] = [
@@ -208,8 +208,8 @@ impl Kubernetes {
                 discoverer.failures.inc_by(u64::from(setup_error.is_some()));
                 renew_at = Instant::now() + RETRY;
             }
-            // Publish nothing until every cache has had a response. An incomplete list would end the targets that a job
-            // had before its configuration changed.
+            // Publish nothing until every cache has had a response. After a change of the configuration, an incomplete
+            // list would remove targets that the job still has.
             if caches.iter().any(Cache::is_pending) {
                 continue;
             }
@@ -292,7 +292,7 @@ pub fn text(value: &serde_json::Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// A list, or an empty one if the value is something else.
+/// Returns the items of a JSON list, or an empty slice if the value is something else.
 pub fn items(value: &serde_json::Value) -> &[serde_json::Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }

@@ -1,4 +1,4 @@
-//! The kinds of objects that targets are made of.
+//! The kinds of Kubernetes objects from which targets are discovered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use serde_json::Value;
 use crate::discovery::meta::{items, text};
 use crate::http_client::escape_path;
 
-/// Where an EndpointSlice names its service.
+/// The JSON pointer to the label in which an EndpointSlice names its Service.
 pub(super) const SERVICE_OF_SLICE: &str = "/metadata/labels/kubernetes.io~1service-name";
 
-/// A kind of object that targets are made of, or take labels from.
+/// A kind of object from which targets are discovered, or from which they take labels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[expect(missing_docs, reason = "they are the names of Kubernetes")]
 pub enum Resource {
@@ -25,7 +25,8 @@ pub enum Resource {
 }
 
 impl Resource {
-    /// The API path for a namespace, or for all namespaces if it is empty.
+    /// Returns the API path of this kind's objects in a namespace, or in all namespaces if `namespace` is empty. The
+    /// namespace is ignored for nodes and namespaces.
     pub fn path(self, namespace: &str) -> String {
         let (group, plural) = match self {
             Resource::Node => return "/api/v1/nodes".into(),

@@ -14,7 +14,7 @@ use super::api::{Api, ApiError, Collection, Event};
 
 /// How long each watch lasts. A connection that has died without an error is noticed when its watch doesn't end.
 const WATCH_FOR: Duration = Duration::from_secs(30);
-/// The first pause is client-go's, 0.8 to 1.6 s.
+/// The pauses after failures. The first is 0.8 to 1.6 s, as in client-go.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1_600), Duration::from_secs(30));
 /// The longest `Retry-After` that is honoured.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
@@ -24,8 +24,8 @@ const MIN_WATCH: Duration = Duration::from_secs(1);
 /// After this number of short watches in a row, the objects are listed again, because a proxy may be blocking all
 /// watches.
 const MAX_SHORT_WATCHES: u32 = 3;
-/// How many times a watch is resumed after a server error with a `Retry-After`. "Too large resource version" is such an
-/// error, and it persists until the objects are listed again.
+/// The maximum number of times that a watch is resumed after a server error with a `Retry-After`. Then the objects are
+/// listed again, because such an error may persist until they are, as "Too large resource version" does.
 const MAX_RETRIES_AFTER: u32 = 10;
 /// A watch that has lasted this long resets the back-off, however it ends.
 const STABLE: Duration = Duration::from_secs(10);
@@ -48,7 +48,7 @@ pub struct Reflector<K, T, E> {
     pub key: K,
     /// The objects to follow.
     pub collection: Collection,
-    /// The reflector waits while this channel is full.
+    /// The channel that gets the updates. The reflector waits while it is full.
     pub updates: mpsc::Sender<(K, Update<T, E>)>,
 }
 
@@ -125,7 +125,7 @@ impl<K: Clone, T: Send + 'static, E: From<ApiError>> Reflector<K, T, E> {
         }
     }
 
-    /// Follows one watch to its end, after a list if there is no position.
+    /// Runs one watch to its end. If `progress` has no position to resume at, the objects are listed first.
     async fn watch(
         &self,
         api: &Arc<Api>,

@@ -60,8 +60,8 @@ pub(super) fn account_login(account: &Path) -> HttpConfig {
 }
 
 impl ApiServer {
-    /// Returns the server of a kubeconfig, which may refer to any file. Without a kubeconfig, returns the server of the
-    /// pod's own cluster.
+    /// Returns the server that a kubeconfig names. The kubeconfig is trusted, so it may refer to any file. Without a
+    /// kubeconfig, returns the server of the pod's own cluster.
     pub fn new(kubeconfig_file: Option<PathBuf>) -> ApiServer {
         ApiServer {
             address: String::new(),

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::objects::{Objects, Resource, SERVICE_OF_SLICE};
 use crate::discovery::meta::{Meta, items, text};
 
-/// Kinds of a node's addresses, the best first.
+/// The types of a Node's addresses, in order of preference.
 const NODE_ADDRESSES: [&str; 6] = [
     "InternalIP",
     "InternalDNS",
@@ -58,7 +58,8 @@ struct TargetBuilder<'a> {
     objects: &'a Objects,
     namespace: &'a str,
     targets: &'a mut Vec<Labels>,
-    /// The pods behind endpoints by name, with the ports that have a target.
+    /// The pods that the object's endpoints refer to, keyed by name. Each comes with the ports for which a target was
+    /// already added.
     served: BTreeMap<String, (&'a Value, Vec<Value>)>,
 }
 
