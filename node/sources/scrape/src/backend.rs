@@ -48,7 +48,7 @@ pub enum BackendError {
     /// Samples weren't stored, or it is unknown whether they were.
     #[error("{0}")]
     Store(Cause),
-    /// Stored samples weren't read.
+    /// Stored samples couldn't be read.
     #[error("{0}")]
     Read(Cause),
 }
@@ -80,13 +80,13 @@ pub trait Backend: Send + Sync + 'static {
         request: &'a [u8],
     ) -> BoxFuture<'a, Result<Option<Refusal>, BackendError>>;
 
-    /// Whether writes of [`Backend::store_in_term`] may be delayed, so that several share a round of replication.
+    /// Whether writes of [`Backend::store_in_term`] may be delayed, so that several writes are replicated together.
     fn aligns_writes(&self) -> bool {
         false
     }
 
     /// Like [`Backend::store`], but fails unless this scraper still owns the target in `term` when the samples are
-    /// stored. If the target's `interval` is given, the write shares the next round of replication with other writes.
+    /// stored. If the target's `interval` is given, the write waits to be replicated together with other writes.
     /// Nothing happens until the future is polled. Returns `None` if the backend doesn't support such writes.
     fn store_in_term<'a>(
         &'a self,

@@ -12,7 +12,7 @@ use quorate_series::histogram::{CUSTOM_SCHEMA, Histogram, Span};
 
 use crate::target::NAME;
 
-/// See [`quorate_ingest::HistogramRef::reset_hint`].
+/// The value of [`quorate_ingest::HistogramRef::reset_hint`] that marks a gauge histogram.
 const GAUGE_HINT: i32 = 3;
 
 /// Names and values, sorted.
@@ -44,7 +44,7 @@ enum Component {
 /// Collects the histograms of one exposition.
 pub(crate) struct Collector {
     format: ExpositionFormat,
-    /// The name of the current family, if it has histograms.
+    /// The name of the current family, or `None` if it isn't a family of histograms that are converted.
     family: Option<String>,
     is_gauge: bool,
     /// The labels of the last native histogram. Classic series that follow with the same labels are another form of
@@ -111,7 +111,8 @@ impl Collector {
     }
 
     fn histogram(&mut self, labels: Pairs, timestamp_ms: Option<i64>) -> &mut Classic {
-        // An exposition may show the same histogram at several timestamps.
+        // An exposition may show the same histogram at several timestamps. So begin a new histogram if the known one is
+        // complete and has another timestamp.
         let known = self.positions.get(&labels).copied().filter(|position| {
             let known = &self.collected[*position];
             known.timestamp_ms == timestamp_ms || !known.is_complete()

@@ -28,7 +28,8 @@ pub(crate) enum ScrapeError {
     NoMetricName,
     #[error("{metric:.200} has a name that `metric_name_validation_scheme: legacy` doesn't allow")]
     NotLegacyName { metric: String },
-    /// `key` is `label_limit`, `label_name_length_limit` or `label_value_length_limit`.
+    /// A series exceeds the limit `key`, which is `label_limit`, `label_name_length_limit` or
+    /// `label_value_length_limit`.
     #[error("{key} exceeded by {metric:.200}: {found} > {limit}")]
     LabelLimit {
         key: &'static str,

@@ -1,5 +1,5 @@
-//! The series of a scrape in their order. Most targets expose the same series in the same order every time, and then
-//! only the values have to be read.
+//! A *layout* lists the series of a scrape in their order. Most targets expose the same series in the same order every
+//! time, and then only the values have to be read.
 
 use std::sync::Arc;
 
@@ -18,9 +18,10 @@ pub(crate) struct Layout {
     format: ExpositionFormat,
     /// The series as they are written, one after another.
     pub texts: String,
-    /// For each sample, its length in `texts`, and whether it is stored.
+    /// For each sample, the length of its series in `texts`, and whether the sample is stored.
     samples: Vec<(usize, bool)>,
-    /// The labels of the samples that are stored. They are shared once the layout is finished.
+    /// The labels of the samples that are stored. Once the layout is finished, all scrapes with this layout share the
+    /// list.
     stored: Arc<SeriesList>,
     /// The series that need a stale marker when they disappear. They are the same for every scrape with this layout.
     pub live: Arc<HashSet<Labels>>,
@@ -49,7 +50,7 @@ impl Layout {
         }
     }
 
-    /// Adds a sample, with the labels under which it is stored.
+    /// Adds a sample. `stored` has the labels under which it is stored, and is `None` if the sample is dropped.
     pub(crate) fn push(&mut self, series: &str, stored: Option<&Labels>) {
         if let Some(labels) = stored {
             Arc::make_mut(&mut self.stored).push(labels);
@@ -70,7 +71,7 @@ impl Layout {
         self.samples.len()
     }
 
-    /// Reads the values of a body. Returns `None` if the body has another layout, or an error.
+    /// Reads the values of a body. Returns `None` if the body has a different layout or can't be parsed.
     pub(crate) fn read(&self, body: &[u8], format: ExpositionFormat, time_ms: i64) -> Option<Values> {
         let mut reader = ValueReader {
             texts: &self.texts,
@@ -86,8 +87,8 @@ impl Layout {
     }
 }
 
-/// Reads the values of an exposition against the unread rest of a [`Layout`]. It stops at the first sample that differs
-/// from the layout.
+/// Reads the values of an exposition, and checks each sample against a [`Layout`]. `texts` and `samples` are the part
+/// of the layout that hasn't been matched yet. Reading stops at the first sample that differs from the layout.
 struct ValueReader<'a> {
     texts: &'a str,
     samples: &'a [(usize, bool)],

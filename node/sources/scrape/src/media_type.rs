@@ -41,7 +41,7 @@ fn value(text: &str) -> Option<(String, &str)> {
     loop {
         match chars.next()? {
             '"' => return Some((value, chars.as_str())),
-            // A backslash before any other character stands for itself.
+            // A backslash escapes only the characters in `SPECIALS`. Before any other character, it stands for itself.
             '\\' if chars.as_str().starts_with(|c| SPECIALS.contains(c)) => value.extend(chars.next()),
             other => value.push(other),
         }

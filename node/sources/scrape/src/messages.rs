@@ -12,7 +12,8 @@ use quorate_series::{Labels, STALE_NAN_BITS};
 
 use crate::values::Values;
 
-/// The size at which the next request begins. It is far below what nodes accept, and few scrapes need a second request.
+/// A new request is begun once the current one has reached this size. It is far below what nodes accept, and few
+/// scrapes need a second request.
 const REQUEST_BYTES: usize = 4 << 20;
 
 // The field numbers of `WriteRequest`, `TimeSeries` and `Sample`.
@@ -24,7 +25,7 @@ const SERIES_HISTOGRAMS: u32 = 4;
 const SAMPLE_VALUE: u32 = 1;
 const SAMPLE_TIMESTAMP: u32 = 2;
 
-/// Requests, to be stored in their order.
+/// Encoded remote write requests, which must be stored in order.
 #[derive(Debug, Default)]
 pub struct Requests {
     requests: Vec<Vec<u8>>,
@@ -45,7 +46,7 @@ impl Requests {
         }
     }
 
-    /// Adds a number. Times are milliseconds since the Unix epoch.
+    /// Adds a float sample. `time_ms` counts from the Unix epoch.
     pub fn float(&mut self, labels: &Labels, time_ms: i64, value: f64) {
         self.sample(labels, time_ms, ExpositionValue::Float(value), &[]);
     }
@@ -69,7 +70,8 @@ impl Requests {
         }
         match value {
             ExpositionValue::Float(value) => {
-                // The sample is encoded by hand, because the generated message would leave -0 out.
+                // The sample is encoded by hand, because the generated protobuf code would omit the value -0, which
+                // would then be read as 0.
                 self.sample.clear();
                 double::encode(SAMPLE_VALUE, &value, &mut self.sample);
                 int64::encode(SAMPLE_TIMESTAMP, &time_ms, &mut self.sample);
@@ -123,7 +125,8 @@ impl Requests {
         &self.requests
     }
 
-    /// Adds a message that is given in two parts.
+    /// Appends an embedded message to the current request, as field `field`. The message's bytes are `head` followed by
+    /// `tail`.
     fn add(&mut self, field: u32, head: &[u8], tail: &[u8]) {
         let length = head.len() + tail.len();
         if self
@@ -150,7 +153,7 @@ impl From<&Values> for Requests {
     }
 }
 
-/// The encoded sample of a series at one time. Only its value differs between series.
+/// An encoded float sample with a fixed timestamp. It is reused for many series by overwriting its value.
 struct FloatSample(Vec<u8>);
 
 impl FloatSample {

@@ -1,4 +1,5 @@
-//! The targets of one job: follows discovery, and starts and ends their scraping.
+//! The *pool* of one job: follows discovery, and starts and ends the scraping of the job's targets, which are the
+//! pool's *members*.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -64,8 +65,8 @@ struct Relabelled {
 }
 
 impl Relabelled {
-    /// Records and returns the result of relabelling a target. The target is relabelled only if `old` has no result for
-    /// it under this job.
+    /// Records and returns the result of relabelling a target. If `old` has a result for the same target and job, that
+    /// result is reused.
     fn add(
         &mut self,
         job: &Arc<Job>,

@@ -52,7 +52,7 @@ pub(crate) fn fit(
     Ok(())
 }
 
-/// Calls `take` with a histogram as the value of a sample. `reset_hint` is that of [`HistogramRef`].
+/// Calls `take` with a histogram as the value of a sample. `reset_hint` is explained at [`HistogramRef`].
 pub(crate) fn with_value<T>(
     histogram: &Histogram,
     reset_hint: i32,
@@ -61,7 +61,8 @@ pub(crate) fn with_value<T>(
     let span = |&Span { offset, length }: &Span| BucketSpan { offset, length };
     let negative_spans: Vec<_> = histogram.negative_spans.iter().map(span).collect();
     let positive_spans: Vec<_> = histogram.positive_spans.iter().map(span).collect();
-    // Nodes store a whole-numbered count in the same way, whether it is sent as an integer or as a float.
+    // All counts are sent as floats. That loses nothing, because nodes store a whole-numbered count in the same way
+    // whether it is sent as an integer or as a float.
     take(ExpositionValue::Histogram(&HistogramRef {
         timestamp_ms: 0,
         schema: histogram.schema,

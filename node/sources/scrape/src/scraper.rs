@@ -17,8 +17,8 @@ use crate::pool::{LoopStarter, Plan, Pool};
 use crate::scrape_loop::Shared;
 use crate::target::Target;
 
-/// The maximum number of targets with equal labels whose cycles are compared. Any further target is assumed to share
-/// cycles with one of them, which is likely.
+/// The maximum number of targets with equal labels whose cycle times are compared. Any further target is reported as
+/// sharing cycles without a comparison, because among that number of targets a collision is likely.
 const MAX_COMPARED: usize = 100;
 
 /// The pools of a tenant, by job name.
@@ -29,7 +29,7 @@ struct Tenant {
     /// The jobs of the tenant's `prometheus.yml`.
     configured: Pools,
     fed: Pools,
-    /// The problems that the source of the fed jobs has reported.
+    /// The problems that the caller of `Scraper::feed` has reported.
     problems: Vec<String>,
 }
 
@@ -66,7 +66,7 @@ impl Scraper {
         self.replace(tenant, &mut tenants.entry(tenant.into()).or_default().fed, jobs);
     }
 
-    /// Replaces the problems that [`Scraper::targets`] shows for the source of a tenant's fed jobs.
+    /// Replaces the problems that [`Scraper::targets`] shows for a tenant on behalf of the caller of `Scraper::feed`.
     pub fn report(&self, tenant: &str, problems: Vec<String>) {
         self.tenants.lock().entry(tenant.into()).or_default().problems = problems;
     }
@@ -167,8 +167,8 @@ impl Scraper {
         &self.shared.metrics
     }
 
-    /// Stores the scrapes that are waiting to share a round of replication, and makes later scrapes skip that wait.
-    /// This takes at most a second.
+    /// Stores the scrapes that are waiting to be replicated together with other writes, and makes later scrapes skip
+    /// that wait. This takes at most a second.
     pub async fn end_waits(&self) {
         self.shared.aligner.end().await;
     }
@@ -186,8 +186,8 @@ impl Drop for Scraper {
     }
 }
 
-/// Names the jobs that have a target with the same labels and cycle times as another target. Only one of two such
-/// targets can claim the shared cycles.
+/// Returns a problem for each job that has a target with the same labels and cycle times as another target. Only one of
+/// two such targets can claim the shared cycles.
 fn shared_cycles<'a>(pools: impl Iterator<Item = (&'a String, &'a Arc<Pool>)>) -> Vec<String> {
     let jobs: Vec<_> = pools
         .map(|(name, pool)| (name.as_str(), pool.targets()))

@@ -155,7 +155,8 @@ impl Target {
         xxh3_64(&[self.labels.as_bytes(), self.shown_url.as_bytes()].concat())
     }
 
-    /// The start of the cycle that holds this time. Targets are spread over the interval.
+    /// Returns the start of the cycle that contains `time_ms`. Each target has its own offset, so that scrapes are
+    /// spread over the interval.
     pub(crate) fn cycle_ms(&self, time_ms: i64) -> i64 {
         let hash = self.id() ^ if self.is_moved { self.rank } else { 0 };
         let offset_ms = (hash % self.interval_ms.unsigned_abs()).cast_signed();
@@ -191,7 +192,7 @@ impl Target {
         self.cycle_ms(0).rem_euclid(divisor) == other.cycle_ms(0).rem_euclid(divisor)
     }
 
-    /// The series of this name that has only the target's labels.
+    /// Returns the series with this metric name, the target's labels and the external labels.
     pub(crate) fn series(&self, name: &str) -> Labels {
         self.with_external_labels(LabelsBuilder::from(&self.labels).set(NAME, name).build())
     }
@@ -207,7 +208,8 @@ impl Target {
         all.build()
     }
 
-    /// Whether a series has this target's `job` and `instance`. `honor_labels` and relabeling can change them.
+    /// Whether a series has this target's `job` and `instance`. A scraped series can have other values because of
+    /// `honor_labels` or relabeling.
     pub(crate) fn is_origin_of(&self, series: &Labels) -> bool {
         ["job", "instance"]
             .iter()

@@ -75,7 +75,8 @@ impl HttpClient {
             );
         });
         let is_checked = reading.checks_logins && may_read && has_keys;
-        // Report only errors in the configuration itself, because a file may be missing here but exist on the nodes.
+        // Report only errors in the configuration itself, and not errors of reading files. A file may be missing on
+        // this machine but exist on the nodes.
         if is_checked && let Err(Error::Config(what)) = Client::new(&config, &reading.folder) {
             fields.error(what);
         }
@@ -87,7 +88,7 @@ impl HttpClient {
         }
     }
 
-    /// Creates a client for a configuration whose paths are resolved and allowed.
+    /// Creates a client. The caller must have resolved the paths in `config`, and checked that they are allowed.
     pub(crate) fn new(config: HttpConfig) -> HttpClient {
         HttpClient {
             config,
@@ -97,7 +98,7 @@ impl HttpClient {
         }
     }
 
-    /// Creates a client for a Unix socket whose path is allowed.
+    /// Creates a client for a Unix socket. The caller must have checked that the path is allowed.
     pub(crate) fn over_socket(path: PathBuf) -> HttpClient {
         HttpClient {
             socket: Some(path),
@@ -158,7 +159,7 @@ impl HttpClient {
             })
     }
 
-    /// Gets a URL whose body is read as it arrives, whatever its status.
+    /// Gets a URL, and returns the response whatever its status. The body can be read as it arrives.
     pub(crate) async fn stream(&self, url: &str, timeout: Duration) -> Result<StreamedResponse, HttpError> {
         let request = Request {
             method: Method::GET,

@@ -24,7 +24,7 @@ impl ValueError {
     }
 }
 
-/// A path that nodes may not read. The message follows the path or its key.
+/// The error for a path that nodes may not read. Its message is worded to follow the path or the key that names it.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "is outside of the folders that nodes read for scraping, {allowed:?}; move it, or add its folder to `scrape.folders` on every node"
@@ -64,8 +64,8 @@ impl Reading {
             .ok()
     }
 
-    /// Resolves a path, unless it is outside of the allowed folders. Symbolic links are not resolved, because only
-    /// somebody who controls the machine can create one.
+    /// Resolves a path. If folders are restricted, fails for a path that is outside of them or contains `..`. Symbolic
+    /// links are not resolved, because only somebody who controls the machine can create one.
     pub(crate) fn locate(&self, name: &str) -> Result<PathBuf, ForbiddenPath> {
         let path = self.folder.join(name);
         let Some(allowed) = &self.allowed else {
@@ -116,7 +116,7 @@ fn is_off(text: &str) -> bool {
     text.is_empty() || text.parse() == Ok(0.0) || parse_flag(text) == Ok(false)
 }
 
-/// Parses a number, or returns `None` if the text turns its key off.
+/// Parses a number. Returns `None` if the text is empty, 0 or false, all of which turn a setting off.
 pub(crate) fn parse_unless_off<T: std::str::FromStr>(
     text: &str,
     expected: &'static str,
@@ -147,7 +147,7 @@ pub(crate) fn parse_bytes(text: &str) -> Result<usize, ValueError> {
     Ok((number * 1024_f64.powi(power as i32)) as usize)
 }
 
-/// The entry of a table that has this name.
+/// Returns the entry of a table whose name is `text`, ignoring case.
 pub(crate) fn named<T: Copy>(
     table: &[(&'static str, T)],
     text: &str,
@@ -159,14 +159,15 @@ pub(crate) fn named<T: Copy>(
     })
 }
 
-/// More ways to read a key.
+/// Further methods of `Fields`, which read the kinds of values that Prometheus uses.
 pub(crate) trait Keys {
     fn switch(&mut self, name: &str) -> Option<bool>;
     /// Reads a duration in milliseconds. 0 counts as absent.
     fn duration_ms(&mut self, name: &str) -> Option<i64>;
     fn refresh_interval(&mut self, default_seconds: u64) -> Duration;
     fn one_of(&mut self, name: &str, words: &[&'static str]) -> Option<&'static str>;
-    /// Reports a key of Prometheus as an error, unless it is turned off.
+    /// Reports an error for a key of Prometheus that Quorate doesn't support, unless the key is absent, empty, 0 or
+    /// false.
     fn unsupported(&mut self, name: &str, advice: &str);
 }
 
@@ -200,7 +201,7 @@ impl Keys for Fields<'_> {
     }
 }
 
-/// Converts milliseconds. A negative number becomes zero.
+/// Converts milliseconds to a `Duration`. A negative number becomes zero.
 #[inline]
 pub fn duration(ms: i64) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
@@ -228,7 +229,8 @@ pub(crate) fn rewrite(
     }
 }
 
-/// Normalises a part of a document: no comments and no anchors, so that equal texts are equivalent.
+/// Returns a part of a document as normalised YAML, without comments and anchors. Two parts with equal texts are
+/// equivalent.
 pub(crate) fn plain_text(node: &Node) -> String {
     let mut node = node.clone();
     // Scalars keep their written form, so that 1.10 doesn't become 1.1.

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 pub struct ScrapeOptions {
     /// The id of the node, for messages and the list of targets.
     pub node: u64,
-    /// The largest scrape body after decompression, and the largest response of service discovery.
+    /// The maximum size of a scrape's body after decompression, and of a response to service discovery.
     pub max_body_bytes: usize,
     /// The maximum number of samples in one scrape, before relabelling.
     pub max_samples: usize,
@@ -23,14 +23,16 @@ pub struct ScrapeOptions {
 }
 
 impl ScrapeOptions {
-    /// The options of a configuration. `database_files` is how many files the database may open, negative for any number.
+    /// Takes the options from a node's configuration. `database_files` is the number of files that the database may
+    /// open. A negative number means no limit.
     pub fn new(config: &quorate_config::Config, database_files: i32) -> ScrapeOptions {
         ScrapeOptions {
             node: config.node_id,
             max_body_bytes: config.scrape.max_body_bytes.bytes(),
             max_samples: config.scrape.max_samples as usize,
             max_targets_per_job: config.scrape.max_targets_per_job as usize,
-            // Connections get only half of the files, so that the database never runs out of file descriptors.
+            // Allow only half as many connections as the database may open files, so that the database never runs out
+            // of file descriptors.
             max_connections: usize::try_from(database_files).unwrap_or(1 << 16) / 2,
             dns_server: config.scrape.dns_server.parse().ok(),
             allow_aws_credentials: config.scrape.allow_aws_credentials,

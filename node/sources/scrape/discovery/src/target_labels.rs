@@ -47,7 +47,7 @@ impl TargetError {
     }
 }
 
-/// The scheme in lower case, if it is `http` or `https`.
+/// Returns the scheme in lower case. Fails unless it is `http` or `https`.
 pub fn checked_scheme(address: &str, scheme: &str) -> Result<String, TargetError> {
     let scheme = scheme.to_ascii_lowercase();
     if scheme != "http" && scheme != "https" {

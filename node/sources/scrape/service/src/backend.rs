@@ -15,11 +15,11 @@ use quorate_series::{Labels, MatchOp, Matcher};
 use quorate_storage::RejectReason;
 use tokio::sync::watch;
 
-/// The label under which writes are counted.
+/// The value of the label `protocol` in the metrics that count writes.
 const PROTOCOL: &str = "scrape";
 /// The timeout of one attempt to read or write.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// A larger request takes milliseconds to decode, so it is decoded off the async worker.
+/// The size above which a request is decoded off the async worker, because decoding it takes milliseconds.
 const LARGE_BYTES: usize = 1 << 20;
 
 pub(crate) struct ClusterBackend(pub Context);

@@ -35,8 +35,8 @@ use crate::backend::ClusterBackend;
 /// How long another node may take to respond.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_DIAGNOSTICS: usize = 20;
-/// The prefix that marks the problems that `/api/v1/alertmanagers` shows. It is needed because nodes send each other
-/// these problems and the problems of scraping in one list.
+/// The prefix of the problems that `/api/v1/alertmanagers` shows. Nodes send each other these problems in the same list
+/// as the problems of scraping, and the prefix tells them apart.
 const ALERTING: &str = "alerting: ";
 
 /// Starts to scrape the targets that this node owns.
@@ -55,7 +55,7 @@ pub fn start(context: &Context) -> Arc<Scraping> {
 /// Scraping on this node.
 pub struct Scraping {
     scraper: Arc<Scraper>,
-    /// The tenants that may have jobs or problems without a `prometheus.yml`.
+    /// The tenants that may get jobs or problems from the Kubernetes operator, even without a `prometheus.yml`.
     operator_tenants: BTreeSet<String>,
     alertmanagers: Alertmanagers,
     documents: DocumentStore,
@@ -66,7 +66,7 @@ pub struct Scraping {
     /// The runtime for new tasks. The handle is needed because a thread outside of the runtime may be the first to see
     /// a change.
     runtime: tokio::runtime::Handle,
-    /// By tenant, why this node can't use a configuration that another node has accepted.
+    /// The reasons why this node can't use a configuration that another node has accepted, keyed by tenant.
     unusable: Mutex<BTreeMap<String, String>>,
 }
 
@@ -104,8 +104,8 @@ impl Scraping {
         self.scraper.clone()
     }
 
-    /// Stores the scrapes that are waiting to share a round of replication, and makes later scrapes skip that wait. A
-    /// shutdown calls this while the node still leads its groups.
+    /// Stores the scrapes that are waiting to be replicated together with other writes, and makes later scrapes skip
+    /// that wait. A shutdown calls this while the node still leads its groups.
     pub async fn end_waits(&self) {
         self.scraper.end_waits().await;
     }
@@ -126,7 +126,8 @@ impl Scraping {
         }
     }
 
-    /// Passes the failures of discovery to the choice of leaders, so that targets go to nodes that know them (SCR-3).
+    /// Reports this node's discovery failures to its peers. Leaders are chosen with these failures in mind, so that
+    /// targets go to nodes that can discover them (SCR-3).
     async fn report_discovery(&self) {
         let health = self.scraper.discovery_health();
         loop {
@@ -256,7 +257,8 @@ fn list(diagnostics: &[Diagnostic]) -> String {
     lines.join("\n")
 }
 
-/// Rules may be evaluated before the task of scraping has seen a new configuration, so each call reloads first.
+/// Rules may be evaluated before the task `scraping` has seen a new configuration. So the methods that depend on the
+/// configuration reload it first.
 impl ExternalAlerting for Scraping {
     fn labeling(&self, tenant: &str) -> Option<Arc<dyn AlertLabeling>> {
         self.reload();

@@ -36,7 +36,8 @@ impl Sampler {
             labels.set(&name, &value);
         }
         if self.job.honor_labels {
-            // A Pushgateway or a federation uses `instance=""` to say that a series has no instance.
+            // Remove the labels that were exposed with an empty value. A Pushgateway or a federation uses `instance=""`
+            // to say that a series has no instance.
             for (name, _) in exposed.iter().filter(|(_, value)| value.is_empty()) {
                 labels.del(name);
             }
@@ -47,7 +48,7 @@ impl Sampler {
             return Ok(None);
         }
         let all = self.target.with_external_labels(own.clone());
-        // A target may not overwrite the report series.
+        // Drop the series if it would overwrite one of the scraper's own series about the target, such as `up`.
         if self.report.contains(&all) {
             return Ok(None);
         }

@@ -1,4 +1,5 @@
-//! Turns an exposition into what is stored: target labels, relabeling, limits, stale markers, and the report series.
+//! Turns an exposition into what is stored. This applies target labels, relabeling and limits, and adds stale markers
+//! and the *report series*, such as `up`.
 
 mod labels;
 mod reader;
@@ -30,9 +31,10 @@ const REPORT: [&str; 8] = [
     "scrape_sample_limit",
     "scrape_body_size_bytes",
 ];
-/// Metadata is stored again after this many scrapes.
+/// The number of scrapes after which metadata is stored again, even if it is unchanged.
 const SCRAPES_PER_METADATA: u64 = 100;
-/// A body of this size takes about a millisecond to read, if all of its series are cached.
+/// The maximum size of the body of a *small* scrape, which may be read on an async worker. Reading such a body takes
+/// about a millisecond, if all of its series are cached.
 const SMALL_BODY_BYTES: usize = 256 << 10;
 /// A scrape counts as small only if its encoded samples, with their labels, take at most this many bytes.
 const SMALL_SAMPLES_BYTES: usize = 1 << 20;
@@ -48,7 +50,7 @@ pub(crate) struct Scrape {
     pub metadata: Requests,
     /// The series that need a stale marker when they disappear.
     pub live: Arc<HashSet<Labels>>,
-    /// Whether some series have another `job` or `instance` than the target.
+    /// Whether some series have a different `job` or `instance` from the target.
     pub has_foreign_series: bool,
     /// Whether the live series are the same as in the previous scrape.
     pub has_same_series: bool,
@@ -58,7 +60,7 @@ pub(crate) struct Scrape {
     pub warning: Option<String>,
     pub scraped: usize,
     kept: usize,
-    /// How many of the kept lines repeat an earlier one. `sample_limit` doesn't count them.
+    /// The number of kept samples that repeat an earlier series of the same scrape. `sample_limit` doesn't count them.
     repeated: usize,
     added: usize,
     body_bytes: usize,
@@ -100,7 +102,8 @@ pub(crate) struct Sampler {
     /// The layout of the last scrape. It costs memory, so it is kept only after a small scrape whose series were all
     /// cached.
     layout: Option<Layout>,
-    /// How often parsing has begun. A scrape may take two passes.
+    /// The number of passes over an exposition that have begun so far. A scrape takes two passes if `read_small` gives
+    /// up.
     passes: u64,
     /// The sizes of the last scrape. The next scrape uses them to reserve memory.
     body_bytes: usize,
@@ -149,8 +152,8 @@ impl Sampler {
         self.finish(scrape, time_ms, before)
     }
 
-    /// Like [`Sampler::read`], but fast enough for an async worker. It gives up on an exposition that is large, has a
-    /// series that isn't cached, or has an error.
+    /// Like [`Sampler::read`], but fast enough for an async worker. Returns `None` if the exposition is large, has a
+    /// series that isn't cached, or has an error, and also if that was true of the previous exposition.
     pub(crate) fn read_small(
         &mut self,
         exposition: &Exposition,
@@ -185,7 +188,8 @@ impl Sampler {
             && !scrape.has_uncached
             && self.body_bytes <= SMALL_BODY_BYTES
             && self.samples_bytes <= SMALL_SAMPLES_BYTES;
-        // The cache survives an empty scrape, so the series of a target that was down aren't new when it is back.
+        // Drop the series that this scrape didn't have from the cache. An empty scrape keeps the cache, so that the
+        // series of a target that was down don't count as new when it is back.
         if scrape.scraped > 0 && !scrape.has_same_layout {
             self.known.retain(|_, known| known.last_pass == self.passes);
         }

@@ -25,7 +25,7 @@ use crate::target::NAME;
 /// the body, because the target's labels are repeated in every series.
 const MAX_GROWTH: usize = 8;
 
-/// An exposed sample, or a histogram that was converted from several.
+/// An exposed sample, or a native histogram that was converted from the samples of a classic histogram.
 struct Sample<'a> {
     /// The series as it is written, which is the same in every scrape.
     series: &'a str,
@@ -82,7 +82,8 @@ impl Sampler {
 /// Parses one exposition.
 struct Reader<'a> {
     sampler: &'a mut Sampler,
-    /// Whether the reader stops at a series that isn't cached, and when the samples outgrow [`SMALL_SAMPLES_BYTES`].
+    /// Whether the reader gives up when it finds a series that isn't cached, or when the samples outgrow
+    /// [`SMALL_SAMPLES_BYTES`].
     only_small: bool,
     options: &'a ScrapeOptions,
     time_ms: i64,
@@ -97,7 +98,7 @@ struct Reader<'a> {
     series_text_bytes: usize,
     /// The collector of classic histograms, or `None` if they aren't converted.
     collector: Option<Collector>,
-    /// Whether the series of a converted histogram are stored too.
+    /// Whether the classic series of a converted histogram are stored too.
     keeps_classic: bool,
 }
 
@@ -220,7 +221,8 @@ impl Reader<'_> {
                 .map(|(name, value)| (name.into(), value.into()));
             with_value(&histogram, classic.reset_hint, |value| {
                 let sample = Sample {
-                    // This cache key can't collide with an exposed series.
+                    // The debug form of the labels serves as the cache key. It can't collide with the text of an
+                    // exposed series.
                     series: &format!("{:?}", classic.labels),
                     value,
                     timestamp_ms: classic.timestamp_ms,

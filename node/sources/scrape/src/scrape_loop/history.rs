@@ -11,7 +11,7 @@ use super::retry::{StoreError, retry};
 use crate::backend::Stored;
 use crate::samples::{KEPT, Sampler, UP};
 
-/// How far back the last cycle is searched for, in addition to four intervals. This equals the default lookback of
+/// The search for the last stored cycle goes back by four intervals plus this time, which is the default lookback of
 /// queries.
 const LOOKBACK_MS: i64 = 300_000;
 
@@ -44,9 +44,9 @@ impl ScrapeLoop {
         Ok(())
     }
 
-    /// Returns the series of the last cycle up to `until_ms`, without the report series. If the series are uncertain,
-    /// the result is empty. That is the safer choice: a missing stale marker only ends a series some minutes late, but
-    /// a wrong marker leaves a gap in a graph.
+    /// Returns the series of the last stored cycle up to `until_ms`, without the report series. If it is uncertain
+    /// which series these are, the result is empty. That is the safer choice: a missing stale marker only ends a series
+    /// some minutes late, but a wrong marker leaves a gap in a graph.
     pub(super) async fn live_series(
         &self,
         sampler: &Sampler,
@@ -77,7 +77,9 @@ impl ScrapeLoop {
         }
     }
 
-    /// The last samples with the target's `job` and `instance`, between its last known cycle and this time.
+    /// Returns the last sample of each series with the target's `job` and `instance`, between the last known cycle and
+    /// `until_ms`. If another target with the same labels runs beside this one, only the samples of one of this
+    /// target's own cycles are returned.
     async fn last_samples(&self, until_ms: i64, limit: Duration) -> Result<Vec<Stored>, StoreError> {
         let origin = self
             .target

@@ -55,7 +55,8 @@ pub(crate) struct ScrapeLoop {
     outcome: Arc<Mutex<Option<LastScrape>>>,
     sampler: Option<Sampler>,
     connection: Option<OwnedSemaphorePermit>,
-    /// The last cycle that is known to be stored, and wasn't followed by stale markers.
+    /// The start of the last cycle that is known to be stored. It is `None` if there is no such cycle, or if stale
+    /// markers have followed it.
     last_ms: Option<i64>,
     /// The series of the cycle `last_ms`, if this node knows them.
     live: Option<Arc<HashSet<Labels>>>,
@@ -92,7 +93,8 @@ impl ScrapeLoop {
         }
     }
 
-    /// Scrapes whenever this node owns the target, until it is removed.
+    /// Scrapes whenever this node owns the target, until the target is removed. Then ends the target's series with
+    /// stale markers, unless the target comes back.
     pub(crate) async fn run(mut self) {
         let name = (self.key.tenant.clone(), self.key.claim.clone());
         let listed = self.target.clone();
@@ -132,7 +134,7 @@ impl ScrapeLoop {
                 (!targets.is_empty()).then_some(targets)
             });
         self.sampler = None;
-        // As in Prometheus, a removed target has two intervals to come back.
+        // As in Prometheus, wait two intervals before writing stale markers, because the target may come back.
         sleep(duration(2 * self.target.interval_ms)).await;
         if let Ok(term) = timeout(STORE_TIMEOUT, self.term_other_than(None)).await
             && self.load_last_cycle(STORE_TIMEOUT).await.is_ok()
@@ -200,7 +202,7 @@ impl ScrapeLoop {
         let key = self.key.clone();
         let end_ms = cycle_ms + self.target.interval_ms;
         let taken_over = watch::Sender::new(false);
-        // The next owner fills only the cycle that is open when it takes over. If this cycle is over before the
+        // The next owner fills only the cycle that is in progress when it takes over. If this cycle is over before the
         // takeover, this node has to finish storing it.
         let watching = async {
             shared.term_other_than(&key, term).await;
@@ -305,8 +307,8 @@ impl ScrapeLoop {
         scrape
     }
 
-    /// Returns how long the owner waits for another node that has claimed a cycle. The other node gives up after half
-    /// of this time.
+    /// Returns the *grace period*: how long the owner waits for another node that has claimed a cycle. The other node
+    /// gives up after half of this time.
     fn grace(&self) -> Duration {
         duration((self.target.interval_ms / 2).clamp(500, 4_000))
     }

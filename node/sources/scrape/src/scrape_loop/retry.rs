@@ -1,4 +1,4 @@
-//! How long the reads and writes of a cycle are tried.
+//! Retries and timeouts for the reads and writes of a cycle.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub(super) async fn until_replaced<T>(
     }
 }
 
-/// Retries until an attempt succeeds or the time is over.
+/// Retries until an attempt succeeds, or until `limit` has elapsed.
 pub(super) async fn retry<T, F: Future<Output = Result<T, BackendError>>>(
     limit: Duration,
     attempt: impl Fn() -> F,

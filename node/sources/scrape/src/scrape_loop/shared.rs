@@ -13,7 +13,8 @@ use crate::metrics::ScrapeMetrics;
 use crate::target::Target;
 use crate::write_aligner::WriteAligner;
 
-/// How many reads may run concurrently. They share the node's queue of internal queries with aggregation.
+/// The maximum number of concurrent reads. These reads and those of aggregation share the node's queue for internal
+/// queries.
 const MAX_READS: usize = 8;
 
 pub(crate) struct Shared {
@@ -28,7 +29,7 @@ pub(crate) struct Shared {
     pub(super) same_labels: Mutex<SameLabels>,
 }
 
-/// The targets that have the same tenant and labels.
+/// The targets on this node, grouped by their tenant and labels.
 type SameLabels = HashMap<(Arc<str>, Labels), Vec<Arc<Target>>>;
 
 impl Shared {

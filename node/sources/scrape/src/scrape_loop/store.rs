@@ -53,13 +53,14 @@ impl ScrapeLoop {
         self.shared.backend.admit().map_err(StoreError::Backend)?;
         let cycle_ms = outcome.time_ms;
         let began = Instant::now();
-        // The previous owner may still be storing the previous cycle. That cycle's series determine which series need a
-        // stale marker in the current cycle.
+        // The previous owner may still be storing the previous cycle. If so, it isn't known yet which series need a
+        // stale marker in the current cycle, so those markers are written later.
         let follows_late_cycle =
             self.live.is_none() && self.last_ms == Some(cycle_ms - 2 * self.target.interval_ms);
         let mut scrape = self.scrape(cycle_ms).await;
         let took = began.elapsed();
-        // A random jitter below a microsecond makes two claims differ even where clocks are coarse.
+        // Add a random jitter below a microsecond. The claims of two nodes then have different values, and so conflict,
+        // even where clocks are coarse.
         outcome.duration_seconds = (took + Duration::from_nanos(rand::random_range(0..1_000))).as_secs_f64();
         outcome.up = scrape.error.is_none();
         outcome.samples = scrape.scraped as u64;
@@ -131,8 +132,8 @@ impl ScrapeLoop {
 
     /// Stores the claim and the samples in one write. Returns [`Written::Nothing`] if that isn't safe, or has failed.
     async fn store_at_once(&self, claim: &Values, scrape: &Scrape, term: Option<u64>) -> Written {
-        // The set of series must be unchanged. Then this write is harmless if another node has stored the cycle after
-        // all, because each series already has a value or a stale marker at this timestamp.
+        // Among other conditions, the set of series must be unchanged. Then this write is harmless even if another node
+        // has stored the cycle, because each series already has a value or a stale marker at this timestamp.
         if self.stored_in_a_row < CYCLES_TO_SETTLE || !scrape.has_same_series || self.shares_labels() {
             return Written::Nothing;
         }
@@ -208,7 +209,8 @@ impl ScrapeLoop {
         self.store(&markers).await.map(drop)
     }
 
-    /// Whether the node that claimed a cycle has not stored it and never will. If so, this node has to store the cycle.
+    /// Waits for the node that has claimed a cycle, and returns whether it has failed to store the cycle within the
+    /// grace period. If so, this node has to store the cycle. Returns `false` if a new owner has taken over meanwhile.
     async fn is_abandoned(
         &mut self,
         cycle_ms: i64,
@@ -220,7 +222,8 @@ impl ScrapeLoop {
             sleep(POLL_INTERVAL).await;
             let is_over = Instant::now() >= given_up;
             self.load_last_cycle(STORE_TIMEOUT).await?;
-            // If the next owner has stored a later cycle, that doesn't show whether this cycle is stored.
+            // A later stored cycle, which the next owner wrote, doesn't show whether this cycle is stored. In that
+            // case, look this cycle up.
             let is_stored = match self.last_ms.cmp(&Some(cycle_ms)) {
                 Ordering::Greater => self.has(&self.target.series(UP), cycle_ms, STORE_TIMEOUT).await?,
                 ordering => ordering.is_eq(),
@@ -267,7 +270,7 @@ impl ScrapeLoop {
             .is_some_and(|targets| targets.len() > 1)
     }
 
-    /// Stores requests in their order.
+    /// Stores requests in their order, with retries. Returns the first refusal, if any.
     async fn store(&self, requests: &Requests) -> Result<Option<Refusal>, StoreError> {
         let mut first = None;
         for request in requests.all() {

@@ -12,8 +12,8 @@ struct Request {
     series: Vec<TimeSeries>,
 }
 
-/// Returns the samples that are stored for the last page, and the page's problems. A timestamp is shown only if it
-/// differs from the time of the cycle.
+/// Scrapes the expositions in `pages` one after another. Returns the samples that are stored for the last exposition,
+/// and its problems. A timestamp is shown only if it differs from the time of the cycle.
 fn stored(keys: &str, format: ExpositionFormat, pages: &[impl AsRef<[u8]>]) -> String {
     let (_, scrape) = last_scrape(keys, format, pages);
     let request = Request::decode(&scrape.samples.all().concat()[..]).unwrap();
@@ -43,7 +43,8 @@ fn stored(keys: &str, format: ExpositionFormat, pages: &[impl AsRef<[u8]>]) -> S
     all.join(" | ")
 }
 
-/// Returns a page with the histogram `h`. Each of `lines` is the text that follows the metric name.
+/// Returns an exposition with the histogram `h`. Each of `lines` is the text that follows `h_`, and `<1>` stands for
+/// the bucket `le="1"`.
 fn page(lines: &[&str]) -> String {
     let lines: Vec<String> = lines.iter().map(|line| format!("h_{line}\n")).collect();
     format!(

@@ -38,7 +38,7 @@ const LINES: &[&str] = &[
     "",
 ];
 
-/// Reads a page as a scrape loop does, and adds the report.
+/// Reads an exposition as a scrape loop does, and adds the report series.
 fn scrape(sampler: &mut Sampler, page: &str, time_ms: i64, before: &HashSet<Labels>) -> Scrape {
     let exposition = Exposition {
         body: page.to_owned().into(),

@@ -19,7 +19,8 @@ use super::json::JsonError;
 use crate::http_client::{HttpClient, HttpError, blocking};
 use crate::keys::{FileError, Keys as _, Reading, read_file_within};
 
-/// Files are read at least this often, since people expect a change to take effect at once.
+/// The maximum time between two reads of the files, whatever `refresh_interval` says. People expect a change of a file
+/// to take effect at once.
 const FILE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The description of the expected content of a file or a response, for error messages.
@@ -242,7 +243,8 @@ impl Files {
         }
     }
 
-    /// Reads the files again. A file that can't be read keeps its targets, and doesn't keep others from being read.
+    /// Reads the files again. If a file exists but can't be read, it keeps its last targets, and the other files are
+    /// still read. Returns the last error.
     fn refresh(&self, contents: &mut Contents, max_bytes: usize) -> Result<(), FilesError> {
         let mut old = std::mem::take(contents);
         let mut outcome = Ok(());

@@ -61,7 +61,7 @@ pub(super) fn host_port(host: &str, port: &str) -> String {
     }
 }
 
-/// The single value at a JSON pointer; empty if there is none.
+/// Returns the string, number or boolean at a JSON pointer as a text. Returns an empty text for anything else.
 pub(super) fn text<'a>(object: &'a Value, pointer: &str) -> Cow<'a, str> {
     match object.pointer(pointer) {
         Some(Value::String(text)) => text.into(),

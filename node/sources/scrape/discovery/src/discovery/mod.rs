@@ -136,7 +136,7 @@ impl Source {
     }
 }
 
-/// A source that is followed until this is dropped.
+/// A running discovery source. It stops when this value is dropped.
 pub struct Discovery {
     /// The [`Source::text`] of the source.
     pub text: String,

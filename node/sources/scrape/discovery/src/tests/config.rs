@@ -87,7 +87,8 @@ fn files_have_to_be_in_the_folders() {
             .unwrap_err()
             .contains("serviceaccount")
     );
-    // A section that is written as a list has no key that ends in `_file`.
+    // A section that is written as a list must be refused. It has no key that ends in `_file`, so the check of paths
+    // wouldn't see `/a`.
     read("authorization: [Bearer, null, /a]").unwrap_err();
 }
 

@@ -419,7 +419,8 @@ fn add_labels(meta: &mut Meta, kind: &str, object: &Value) {
     );
 }
 
-/// Adds two labels for each entry: one with its value, which may be empty, and one that says that it is present.
+/// Adds two labels for each entry of a mapping. One label has the entry's value, which may be empty, and the other says
+/// that the entry is present.
 fn add_mapping(meta: &mut Meta, prefix: &str, present: &str, mapping: &Value) {
     meta.copy_all(prefix, mapping);
     for (name, _) in mapping.as_object().into_iter().flatten() {
