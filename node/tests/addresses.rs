@@ -36,7 +36,8 @@ impl Grown {
         }
     }
 
-    /// Node 1 alone, then nodes 2 and 3 with `join`. All three vote in every group, and hold a sample.
+    /// Starts node 1 alone, and then nodes 2 and 3 with `join`. Returns when all three vote in every group, and can
+    /// read the sample `before`.
     fn start(has_certificates: bool) -> Grown {
         let mut cluster = Grown::bootstrap(has_certificates);
         cluster.join(2, &[]);
@@ -164,7 +165,8 @@ impl Grown {
         });
     }
 
-    /// Waits until every node finds all nodes up, and has their present addresses in its meta state.
+    /// Waits until every node reports all nodes as up, and has their current addresses in its replica of the meta
+    /// group.
     fn await_addresses(&self) {
         for id in self.running.keys() {
             self.await_membership(*id, "the new addresses", |membership| {
@@ -234,7 +236,8 @@ fn the_first_node_loses_its_disk(has_certificates: bool) {
     cluster.wipe(1);
     cluster.run(1);
     if !has_certificates {
-        // The empty node might be an unrelated server, so it neither bootstraps a cluster nor replaces the member.
+        // Without certificates, the empty node might be an unrelated server. So it neither bootstraps a cluster nor
+        // replaces the member.
         wait_until("the first node's advice", || {
             cluster.log(1).contains("start it with --join")
         });
@@ -283,7 +286,7 @@ fn a_node_comes_back_at_another_address_than_peers_lists() {
     cluster.grpc.insert(3, free_address());
     cluster.join(3, &["--node=3"]);
     cluster.await_addresses();
-    // A restart reads the outdated `peers` again.
+    // A restart reads the outdated `peers` again, and must still use the new address.
     cluster.kill(1);
     cluster.run(1);
     cluster.await_addresses();
@@ -315,7 +318,7 @@ fn the_status_warns_of_a_node_that_lacks_files_and_a_removed_node_ends_for_good(
     });
 
     output(&mut cluster.command(1, &["cluster", "remove", "2"]));
-    // The second start ends in the same way.
+    // The node exits with this error, and does so again when it is restarted.
     for _ in 0..2 {
         assert_eq!(cluster.await_exit_code(2), Some(3));
         assert!(

@@ -1,4 +1,4 @@
-//! `quorate advise` on a real cluster. Its snippets are applied as they are.
+//! `quorate advise` on a real cluster. The configuration snippets that it prints are applied unchanged.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -25,14 +25,14 @@ groups:
       - {record: 'nobody:reads', expr: sum(ruled_total)}
 ";
 
-/// Serves two gauges, and returns its address.
+/// Starts a scrape target with two gauges, and returns its address.
 fn target() -> String {
     let page = "scraped_used 1\nscraped_unused 1\n";
     MockServer::start(move |_| Response::new(200, page).header("content-type", "text/plain; version=0.0.4"))
         .address()
 }
 
-/// A series that had the value 1 this many minutes ago.
+/// Returns a series that has the value 1 at each of these times, which are given in minutes before now.
 fn ones(labels: &[(&str, &str)], minutes_ago: impl IntoIterator<Item = i64>) -> TimeSeries {
     let sample = |ago: i64| (now_ms() - ago * MINUTE_MS, 1.0);
     float_series(labels, minutes_ago.into_iter().map(sample))
@@ -125,7 +125,7 @@ fn fill(nodes: &Nodes) -> String {
     config
 }
 
-/// Reads on node 2, with every kind of read.
+/// Makes every kind of read on node 2.
 fn read(nodes: &Nodes) {
     let query = "count(jobs_total or requests_total or queue_length or scraped_used or {__name__=~'by_.*'})";
     assert!(value(nodes, 2, query).is_some());

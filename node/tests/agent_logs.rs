@@ -53,7 +53,7 @@ impl Writers {
         file.unwrap().write_all(text.as_bytes()).unwrap();
     }
 
-    /// Writes to some of the files, and rotates a fifth of these.
+    /// Writes to some of the files, and rotates a file after one write in five.
     fn step(&mut self) {
         for _ in 0..8 + self.files.len() / 50 {
             let number = self.rng.random_range(0..self.files.len());
@@ -164,7 +164,8 @@ fn each_line_counts_once(files: usize, kills: u32) {
         agent.kill().unwrap();
         assert_no_loss_is_reported();
         if is_cut_off {
-            // The newest request is skipped, because its file positions may not be stored yet.
+            // Save the buffered requests, to put them back later. The newest request is skipped, because its file
+            // positions may not be stored yet.
             let committed = requests(&buffer).into_iter().rev().skip(1).take(4);
             sent_before = committed.map(|path| (fs::read(&path).unwrap(), path)).collect();
         } else if kill % 5 == 0 {
@@ -230,7 +231,7 @@ fn lines_of_a_thousand_files_count_once_across_a_hundred_kills() {
     each_line_counts_once(1_000, 100);
 }
 
-/// A real journald, whose `/run` is `dir`, and a socket to it.
+/// Starts a real journald whose `/run` is `dir`. Returns the process and a socket that is connected to it.
 fn journald(dir: &Path, boot: u32) -> (Process, UnixDatagram) {
     fs::write(
         dir.join("boot"),

@@ -9,7 +9,7 @@ use crate::support::{Cluster, assert_contains, data, is_missing, wait_for, wait_
 use quorate_mocks::{MockServer, Response};
 use serde_json::Value;
 
-/// A server that takes every POST, and keeps the notifications.
+/// A webhook receiver that records the notifications that are posted to it.
 pub(crate) struct Hook {
     pub(crate) address: String,
     pub(crate) received: Arc<Mutex<Vec<Value>>>,
@@ -42,7 +42,7 @@ impl Hook {
         }
     }
 
-    /// The notifications: status, number of alerts, name of the group.
+    /// Returns the status, the number of alerts and the alert name of each notification.
     pub(crate) fn received(&self) -> Vec<(String, usize, String)> {
         let received = self.received.lock().unwrap();
         let text = |value: &Value| value.as_str().unwrap().to_owned();

@@ -17,7 +17,7 @@ pub(super) const GROUPS: &[(&str, &str)] = &[
     ("Other", "promqltest completions"),
 ];
 
-/// Replaces the flat list of commands in the program's help.
+/// Replaces the flat list of commands in the program's help by the `GROUPS`.
 pub(super) fn with_groups(program: Command) -> Command {
     let styles = program.get_styles();
     let header = styles.get_header();

@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 use super::help::GROUPS;
 
-/// The old names of flags that are still in use as the current name of a different flag.
+/// The former names of renamed flags that a different flag now uses.
 const REASSIGNED: &[&str] = &["config", "end", "namespace", "nodes", "read", "state", "wait"];
 
 fn visible(command: &Command) -> impl Iterator<Item = &Command> {
@@ -92,8 +92,8 @@ fn old_spellings_stay_as_hidden_aliases_and_are_not_used_again() {
     insta::assert_snapshot!("old_spellings", renamed.join("\n"));
 }
 
-/// Every command that lists or shows something has `--json`. A command that prints a stored file as it is avoids this
-/// rule by beginning its help with "Print".
+/// Every command that lists or shows something has `--json`. A command that prints a stored file unchanged is exempt,
+/// and shows this by beginning its help with "Print".
 #[test]
 fn every_listing_has_json() {
     let mut listings = commands();

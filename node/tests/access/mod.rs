@@ -1,4 +1,4 @@
-//! Certificates and tokens, with the programs that people run.
+//! Certificates and tokens, tested with the real server and commands.
 
 mod declared;
 mod logins;
@@ -98,7 +98,7 @@ fn a_user_logs_in_with_a_password_until_removed() {
         let request = request.header("authorization", format!("Basic {}", base64(login)));
         request.call().ok().map(|answer| answer.status().as_u16())
     };
-    // Nodes learn of a change only after a moment, so wait for the expected status.
+    // Nodes learn of changed credentials after a short delay, so wait for the expected status.
     let comes_to = |login: &str, status: u16| wait_until(login, || ask(login) == Some(status));
     comes_to("ann:any", 200);
     let command = |arguments: &[&str]| {
@@ -158,7 +158,8 @@ fn a_user_logs_in_with_a_password_until_removed() {
     );
 }
 
-/// `login` has `read@default`, and `admin_token` has `admin@*`.
+/// Checks that a user may read its own login, but not the list of credentials or the audit log. `login` has the role
+/// `read@default`, and `admin_token` has `admin@*`.
 fn reads_own_login_but_no_credentials(node: &Node, login: &str, admin_token: &str) {
     let ask = |authorization: &str, path: &str| {
         let (status, text) = get_with(

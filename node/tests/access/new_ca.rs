@@ -92,8 +92,8 @@ fn data_tokens_and_backups_outlast_a_lost_ca_and_a_leaked_one() {
     a_pod_advises_a_ca_for_its_volume(dir, &replace);
 }
 
-/// Checks the advice that a pod prints. Only the chart's test starts pods with the advised CA, because pods need ports
-/// of their own.
+/// Checks the advice that a pod prints. The pod isn't run to the end with the advised CA, because pods need ports of
+/// their own. The chart's test covers that.
 fn a_pod_advises_a_ca_for_its_volume(dir: &Path, for_machines: &str) {
     fs::create_dir(dir.join("volume")).unwrap();
     fs::rename(dir.join("data-1"), dir.join("volume/node-1")).unwrap();

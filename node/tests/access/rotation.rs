@@ -18,7 +18,7 @@ use crate::support::commands::output;
 use crate::support::secured::{Node, certificates, times};
 use crate::support::{Prometheus, TIMEOUT, data, is_missing, now_ms, say, wait_for, wait_until};
 
-/// The number of series of the target, which is scraped twice a second.
+/// The number of series that the target exposes. It is scraped twice a second.
 const SERIES: usize = 250;
 /// Each name identifies three things: a way to log in, the remote-write queue that logs in that way, and the tenant
 /// that the queue writes to.
@@ -111,7 +111,7 @@ impl<'a> Agent<'a> {
     }
 }
 
-/// Makes a token for a tenant, and puts it into the file of that name.
+/// Creates a token for a tenant, and writes it to the file that is named after the tenant.
 fn give_token(dir: &Path, node: &Node, tenant: &str, expires: &str) {
     let role = format!("write@{tenant}");
     let create = [
@@ -135,8 +135,8 @@ fn revoke_token(dir: &Path, node: &Node, tenant: &str) {
     ));
 }
 
-/// `QUORATE_TEST_EXPIRED_SECONDS=600` leaves all four expired for ten minutes.
-/// Checks ACC-3.
+/// Checks ACC-3. With `QUORATE_TEST_EXPIRED_SECONDS=600`, all four logins stay expired for ten minutes before they are
+/// renewed.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_prometheus_loses_nothing_while_its_credentials_change() {
@@ -236,7 +236,7 @@ struct Provider {
 
 struct State {
     key: EcdsaKeyPair,
-    /// The client's secret, and the id of the key.
+    /// The client's secret. It also serves as the id of the signing key.
     secret: &'static str,
     /// When the provider's tokens expire.
     ends_s: i64,

@@ -1,4 +1,4 @@
-//! Puts a canary into each setting that takes a secret, and checks that no output shows it.
+//! Puts a canary, the word `canary`, into each setting that takes a secret, and checks that no output shows it.
 
 use std::path::Path;
 
@@ -84,7 +84,7 @@ fn no_secret_is_shown_anywhere() {
         assert!(status == 401 || status == 503, "{authorization}: {status}");
         shown.push(text);
     }
-    // The token is passed where its id is expected.
+    // Pass the token itself where its id is expected. The error must not repeat it.
     shown.push(printed(
         &mut node.admin(dir, &["access", "token", "revoke", token.trim()]),
     ));
@@ -188,7 +188,7 @@ fn receivers(server: &str) -> Value {
     })
 }
 
-/// A node that logs much, and also answers without TLS.
+/// Starts a node that logs at debug level, and accepts connections both with and without TLS.
 fn verbose_node(dir: &Path) -> Node {
     certificates(dir);
     let settings = ["--insecure=true", "--log-level=debug,openraft=error"];

@@ -9,7 +9,7 @@ use quorate_series::Labels;
 /// A sample takes at most this many bytes in a request, without its labels.
 const ENCODED_SAMPLE_BYTES: usize = 22;
 
-/// One number for each of some series, at one time.
+/// One float sample for each series in a list, all with the same timestamp.
 #[derive(Debug, Clone)]
 pub struct Values {
     /// The series.

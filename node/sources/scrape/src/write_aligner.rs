@@ -1,7 +1,8 @@
-//! Lets the scrapes of many targets share a round of replication, which costs far more than a scrape's samples do.
+//! Delays the writes of scrapes, so that many targets are replicated together in one *round*. A round of replication
+//! costs far more than a scrape's samples do.
 //!
-//! A scrape begins with its cycle, so its timestamp is exact. Only its write waits, until just before the next multiple of a
-//! period of the wall clock. All nodes then write together, and each shard needs one entry.
+//! A scrape begins with its cycle, so its timestamp is exact. Only its write waits, until just before the wall clock
+//! reaches the next multiple of a period. All nodes then write together, and each shard needs only one entry.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ const WAITING_BYTES: u32 = 8 << 20;
 /// How long a shutdown waits for the writes. They may never finish if their shard has no quorum.
 const END_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The scrapes that wait for a round.
+/// Schedules the writes that wait for a round, and limits their total size.
 pub(crate) struct WriteAligner {
     bytes: Semaphore,
     ended: CancellationToken,

@@ -99,7 +99,7 @@ async fn receive(
         let bytes = match protocol {
             SocketProtocol::Syslog => messages.memory_bytes() + BATCH_OVERHEAD_BYTES,
             // Samples soon become outdated, so even a small batch of samples is charged as a full batch. That limits
-            // the queue to a hundred batches, which cover at least 10 s.
+            // the queue to a hundred batches, which is 10 s of traffic unless the batches fill up before `LINGER`.
             _ => BATCH_BYTES,
         };
         match room.clone().try_acquire_many_owned(bytes as u32) {

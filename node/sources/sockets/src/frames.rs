@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::intake::{Intake, LastWrite};
 
-/// The largest pickle, as in Graphite.
+/// The maximum size of a pickle, as in Graphite.
 const MAX_PICKLE_BYTES: u64 = 1 << 20;
 const MAX_ZABBIX_BYTES: u64 = 64 << 20;
 /// Flags of Zabbix's header.
@@ -47,7 +47,7 @@ pub(crate) async fn pickles(intake: &Intake, mut stream: TcpStream) -> io::Resul
     Ok(())
 }
 
-/// Serves a connection of Zabbix, which has one request.
+/// Serves a Zabbix connection, which carries a single request.
 pub(crate) async fn zabbix(intake: &Intake, mut stream: TcpStream) -> io::Result<()> {
     if !begins(intake, &stream).await? {
         return Ok(());
@@ -139,12 +139,14 @@ async fn values(intake: &Intake, message: &[u8]) -> Result<Value, ApiError> {
     Ok(json!({"response": "success", "info": info}))
 }
 
-/// Waits until another message begins, and returns whether one does.
+/// Waits for the next message to begin. Returns `false` if the sender closes the connection or stays idle for too long,
+/// or if the node stops.
 async fn begins(intake: &Intake, stream: &TcpStream) -> io::Result<bool> {
     Ok(intake.unless_idle(stream.peek(&mut [0])).await.transpose()? == Some(1))
 }
 
-/// Waits until there is memory for a message.
+/// Waits until there is memory for a message of `length` bytes, and reserves it. Fails if `length` exceeds `max`, or if
+/// the wait times out.
 async fn room(intake: &Intake, protocol: SocketProtocol, length: u64, max: u64) -> io::Result<Charge> {
     if length > max {
         return Err(io::Error::other(format!(

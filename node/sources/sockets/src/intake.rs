@@ -1,4 +1,4 @@
-//! What all ports share: the check of a client's address, and the call of the node's intake with retries.
+//! What all ports share: checking a client's address, and storing its data with retries.
 
 use std::io;
 use std::net::SocketAddr;
@@ -49,7 +49,7 @@ pub struct Services {
     pub lines: Arc<dyn LineApi>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
-    /// What `/metrics` shows.
+    /// The node's metrics.
     pub metrics: Arc<Metrics>,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct Intake {
     pub(crate) socket_metrics: SocketMetrics,
     /// Each open connection holds one permit.
     pub(crate) connection_permits: Arc<Semaphore>,
-    /// The bytes of syslog that are being decoded and stored.
+    /// One permit for each byte of syslog that may be decoded and stored at once.
     pub(crate) syslog_permits: Semaphore,
     pub(crate) statsd: Mutex<Gathered>,
     pub(crate) stop: CancellationToken,
@@ -102,7 +102,8 @@ impl Intake {
         }
     }
 
-    /// Returns a connection or a datagram if its source address is allowed.
+    /// Returns a connection or a datagram if its source address is allowed. If receiving it has failed, logs the error
+    /// and pauses before returning `None`.
     pub(crate) async fn admit<T>(
         &self,
         protocol: SocketProtocol,
@@ -129,7 +130,7 @@ impl Intake {
         self.stop.run_until_cancelled(wait).await?.ok()
     }
 
-    /// The time until which data that arrives now is retried.
+    /// Returns the deadline for retrying the write of data that arrives now.
     pub(crate) fn hold_until(&self, protocol: SocketProtocol) -> Instant {
         let max_wait = match protocol {
             // Zabbix agents wait for only a few seconds, and then retry by themselves.
@@ -173,7 +174,8 @@ impl Intake {
         outcome
     }
 
-    /// Stores what `decode` puts into a batch from `encoded_bytes` of input. Logs and counts what is not stored.
+    /// Stores the samples that `decode` puts into a batch, with retries. `encoded_bytes` is the size of the input. Data
+    /// that isn't stored is logged and counted.
     pub(crate) async fn store(
         &self,
         protocol: SocketProtocol,

@@ -35,7 +35,7 @@ pub use self::intake::Services;
 /// How long a stopping node tries to store what it has read.
 const LAST_WRITES: Duration = Duration::from_secs(3);
 
-/// The ports that the configuration names, bound.
+/// The bound ports of the section `sockets`.
 pub struct Sockets {
     config: Arc<Config>,
     tls: Arc<Tls>,
@@ -48,7 +48,7 @@ struct Port {
     address: SocketAddr,
     tcp: TcpListener,
     udp: Option<UdpSocket>,
-    /// Where the port passes the connections that speak HTTP.
+    /// The channel to which the port hands connections that speak HTTP.
     http: Option<mpsc::Sender<TcpStream>>,
 }
 
@@ -174,7 +174,8 @@ async fn accept(
                 if intake.unless_idle(stream.peek(&mut first)).await.is_none() {
                     return;
                 }
-                // This is an HTTP method or a TLS handshake, since OpenTSDB's commands are in lower case.
+                // OpenTSDB's commands are in lower case. So a capital letter begins an HTTP method, and 0x16 begins a
+                // TLS handshake.
                 if matches!(first, [b'A'..=b'Z' | 0x16]) {
                     let _stopped = http.send(stream).await;
                     return;

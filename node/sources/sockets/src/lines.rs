@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use crate::batch::{BATCH_BYTES, LINGER};
 use crate::intake::{Intake, LastWrite, NO_HTTP, Outcome};
 
-/// Serves a connection. No line can be longer than a batch.
+/// Serves a connection. A line that is longer than `BATCH_BYTES` is dropped.
 pub(crate) async fn connection(
     intake: &Intake,
     protocol: SocketProtocol,
@@ -61,7 +61,7 @@ pub(crate) async fn connection(
     }
 }
 
-/// Reads a batch. Returns whether more may come.
+/// Reads a batch. Returns whether the connection may have more data.
 async fn fill(intake: &Intake, stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Result<bool> {
     let mut stream = stream.take((BATCH_BYTES - buffer.len()) as u64);
     if matches!(

@@ -12,7 +12,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use quorate_config::SocketProtocol;
 use quorate_metrics::Metrics;
 
-/// Shortest time between two log lines about one protocol and reason.
+/// The minimum time between two log lines about the same protocol and reason.
 const LOG_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
@@ -85,7 +85,7 @@ impl SocketMetrics {
         }
     }
 
-    /// Logs why messages are held.
+    /// Logs why messages can't be stored yet and are being retried.
     pub(crate) fn waiting(&self, protocol: SocketProtocol, why: impl Display) {
         let protocol = name(protocol);
         if self.is_due([protocol, "waiting"]) {

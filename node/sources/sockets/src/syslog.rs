@@ -26,7 +26,7 @@ const LAST_SILENCE: Duration = Duration::from_millis(250);
 /// later messages, which would be dropped too.
 const HOLD: Duration = Duration::from_secs(10 * 365 * 86_400);
 
-/// Serves a connection of the port for TLS.
+/// Serves a connection on the TLS port.
 pub(crate) async fn encrypted(intake: &Intake, stream: TcpStream, sender: IpAddr) -> io::Result<()> {
     let protocol = SocketProtocol::SyslogTls;
     let config = &intake.config.sockets;
@@ -102,7 +102,7 @@ struct Connection<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
-    /// Reads a batch. Returns whether more may come.
+    /// Reads a batch. Returns whether the connection may have more data.
     async fn fill(&mut self, intake: &Intake) -> io::Result<bool> {
         let mut due = None;
         while !self.messages.is_full() {
@@ -162,7 +162,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 }
 
-/// Stores messages that arrived at `now_ms`, however long it takes. Logs and counts those that are refused for good.
+/// Stores messages that arrived at `now_ms`, and retries for as long as it takes. Messages that are refused permanently
+/// are logged and counted.
 pub(crate) async fn store(intake: &Intake, protocol: SocketProtocol, messages: &Messages, now_ms: i64) {
     let config = &intake.config;
     // Each attempt decodes again, so that only the encoded bytes are held between attempts. Every attempt uses the same

@@ -34,7 +34,8 @@ pub(super) fn conclude(problems: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A database that is open for reading, and that no other process changes meanwhile.
+/// A database that is open for reading. If it is in a data directory, the directory's lock keeps a node from starting
+/// meanwhile.
 pub(super) struct Offline {
     pub(super) db: Db,
     /// The number of problems in the database's write-ahead log. They were already printed.
@@ -115,7 +116,8 @@ fn database_in(dir: &Path) -> anyhow::Result<PathBuf> {
     )
 }
 
-/// Takes the lock that a running node holds.
+/// Takes the lock of a data directory, and fails if a running node holds it. Returns `None` if `dir` is not a data
+/// directory with a lock file.
 fn lock(dir: &Path) -> anyhow::Result<Option<File>> {
     let path = dir.join("LOCK");
     if !dir.join("db").is_dir() || !path.is_file() {

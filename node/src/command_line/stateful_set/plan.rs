@@ -23,7 +23,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How a node finds its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// Start with these nodes as `peers`.
+    /// Start with these nodes as `peers`, which can bootstrap a cluster.
     Form(Vec<u64>),
     /// Start with `join`, listing the other pods of a StatefulSet of this size.
     Join(u64),
@@ -97,7 +97,8 @@ fn choose(node: u64, replicas: u64, greetings: &[Greeting]) -> Option<Plan> {
         return None;
     }
     let has_cluster = greetings.contains(&Greeting::Member) && !greetings.contains(&Greeting::AwaitsUs);
-    // An id above `replicas` belongs to a pod that `kubectl scale` has added, or that has been in a cluster before.
+    // A node whose id is above `replicas` always joins. Such an id belongs to a pod that `kubectl scale` has added, or
+    // that has been in a cluster before.
     Some(if has_cluster || node > replicas {
         Plan::Join(replicas)
     } else {
@@ -123,7 +124,8 @@ pub(super) async fn reported_clusters(addresses: &[String]) -> Vec<String> {
 }
 
 async fn greet(address: String, own: &NodeCertificate) -> anyhow::Result<Greeting> {
-    // The second connection accepts only the certificate of the node with this id.
+    // Learn the other node's id without verification first. The second connection then accepts only the certificate of
+    // the node with that id.
     let other = introduction(&address).await?;
     let mut peer = PeerClient::new(connect_to_join(own.dialer(other.node_id)?, &address).await?);
     let mut request = tonic::Request::new(HelloRequest {

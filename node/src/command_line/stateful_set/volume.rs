@@ -47,8 +47,9 @@ impl Volume {
         created.with_context(|| format!("can't create {}", dir.display()))
     }
 
-    /// Removes all permissions of other users from the data directories. Every user of a Kubernetes Node can reach a
-    /// local volume, and the logs contain the secrets of receivers.
+    /// Creates the data directory of the node `present` if it is missing, and removes all permissions of other users
+    /// from every data directory. Every user of a Kubernetes Node can reach a local volume, and the Raft logs contain
+    /// the secrets of receivers.
     pub(super) fn close_to_others(&self, present: u64) -> anyhow::Result<()> {
         self.begin(present)?;
         for dir in self.nodes()?.into_iter().map(|node| self.data_dir(node)) {

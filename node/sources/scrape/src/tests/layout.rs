@@ -102,7 +102,7 @@ proptest! {
             };
             assert_eq!(outcome(&found), outcome(&expected), "{page}");
             assert!(found.live == expected.live, "{page}");
-            // Some scrapes are not stored.
+            // Now and then keep the old `before`, as if this scrape had not been stored.
             if chance > 0 {
                 before = found.live;
             }

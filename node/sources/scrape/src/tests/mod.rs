@@ -24,7 +24,7 @@ const OPTIONS: ScrapeOptions = ScrapeOptions {
     allow_aws_credentials: false,
 };
 
-/// One job with these keys, or its errors.
+/// Parses a configuration with one job that has these keys.
 fn read(keys: &str) -> Result<ScrapeConfig, String> {
     let reading = Reading {
         folder: "/allowed".into(),

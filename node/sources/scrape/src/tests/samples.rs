@@ -21,7 +21,7 @@ fn gzipped(page: &[u8], format: ExpositionFormat, max_bytes: usize) -> Expositio
     }
 }
 
-/// The scrape of the last of these pages.
+/// Scrapes the expositions in `pages` one after another. Returns the sampler and the last scrape.
 pub(super) fn last_scrape(
     keys: &str,
     format: ExpositionFormat,
@@ -38,7 +38,7 @@ pub(super) fn last_scrape(
     (sampler, scrape)
 }
 
-/// Returns the samples that are stored for the last of these pages, and the error of that scrape.
+/// Scrapes the expositions in `pages` one after another. Returns the samples and the error of the last scrape.
 fn scrape(keys: &str, pages: &[&str]) -> (String, String) {
     let (_, scrape) = last_scrape(keys, ExpositionFormat::Text, pages);
     let samples = decode(&scrape.samples.all().concat()).into_iter().map(|it| {

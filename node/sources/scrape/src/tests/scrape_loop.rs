@@ -1,4 +1,5 @@
-//! Two scrapers over one store, in virtual time. They may open no connection, so their target is down at once.
+//! Two scrapers that share one store, in virtual time. They aren't allowed any connection, so each scrape fails at
+//! once.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +17,8 @@ const JOB: &str = "static_configs: [{targets: [t.invalid]}]";
 #[derive(Default)]
 struct Store {
     samples: BTreeMap<(Labels, i64), f64>,
-    /// For each write of `up`, including a repeated one: the node's name, or `-` for a stale marker.
+    /// The writers of `up`, by timestamp. Each write, including a repeated one, adds the node's name, or `-` for a
+    /// stale marker.
     writers: BTreeMap<i64, String>,
     write_takes: Duration,
     read_takes: Duration,
@@ -26,7 +28,7 @@ struct Store {
     checks_terms: bool,
     aligns_writes: bool,
     owners: &'static str,
-    /// A node whose claims are stored, but none of its other writes.
+    /// A node whose writes all fail, except for its claims.
     stuck: Option<char>,
     changes: watch::Sender<()>,
 }
@@ -206,7 +208,8 @@ async fn two_owners_store_each_cycle_once() {
     assert_eq!(world.history().replace('b', "a"), "a a a a");
 }
 
-/// [`JOB`] with a path whose cycles begin early in a second, so that its scrapes wait for more than 400 ms.
+/// Returns [`JOB`] with a path whose cycles begin early in a second. The writes of its scrapes then wait more than 400
+/// ms for the aligned time.
 fn waiting_job() -> String {
     let is_early = |keys: &String| target(&read(keys).unwrap().jobs[0]).cycle_ms(59_999) % 1_000 < 500;
     let mut jobs = (0..100).map(|path| format!("{JOB}, metrics_path: /m{path}"));
@@ -346,7 +349,8 @@ async fn the_wait_for_an_abandoned_claim_begins_with_the_takeover() {
     world.run("a", 1).await;
     world.0.lock().stuck = Some('a');
     world.run("a", 1).await;
-    // The claim of the next owner is refused after 3 s of the 4 s that it waits. Its samples take 3 s more.
+    // The next owner's grace period is 4 s, and its claim is refused after 3 s of them. Storing its samples takes
+    // another 3 s.
     world.0.lock().write_takes = Duration::from_secs(3);
     world.run("b", 0).await;
     for (ms, history) in [(6_500, "a"), (1_500, "a b")] {
@@ -367,7 +371,7 @@ async fn only_a_target_that_is_gone_gets_markers_also_from_a_new_owner() {
     assert_eq!(world.history(), "a a a a b b -");
 }
 
-/// [`JOB`], and a job `k` with these keys whose target has the same URL and labels.
+/// Returns [`JOB`] and a second job `k`, which has these keys. The targets of both jobs have the same URL and labels.
 fn with_equal_job(keys: &str) -> String {
     format!("{JOB}}}, {{job_name: k, {JOB}, relabel_configs: [{{target_label: job, replacement: j}}], {keys}")
 }
@@ -389,7 +393,8 @@ async fn equal_targets_of_two_jobs_keep_their_own_cycles_and_series_in_a_failove
     world.run("a", 2).await;
     assert_eq!(world.1[0].targets("t", true).problems, [""; 0]);
 
-    // Each job has kept a different metric, which is missing from the job's next scrape.
+    // Give each job's last cycle a metric of its own. The job's next scrape lacks that metric, and must write its stale
+    // marker.
     let mut expected = Vec::new();
     for (target, name) in targets.iter().zip(["m", "n"]) {
         let last_ms = cycles(target).last().unwrap().0;

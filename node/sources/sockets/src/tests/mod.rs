@@ -30,7 +30,7 @@ struct Writes {
     failures: Mutex<Vec<ErrorCode>>,
     /// Each attempt to store lines, and whether it has succeeded.
     requests: Mutex<Vec<(DecodedLines, bool)>>,
-    /// Lines wait until this is cancelled.
+    /// If set, writes of lines wait until this token is cancelled.
     outage: Mutex<Option<CancellationToken>>,
     attempts: Mutex<Attempts>,
 }
@@ -135,7 +135,7 @@ async fn serve(change: impl FnOnce(&mut Config)) -> Served {
 }
 
 impl Served {
-    /// Returns the response once the node has closed the connection.
+    /// Sends bytes over a new connection, and returns the response once the node has closed the connection.
     async fn send(&self, bytes: &[u8]) -> io::Result<String> {
         let mut stream = TcpStream::connect(self.address).await?;
         stream.write_all(bytes).await?;

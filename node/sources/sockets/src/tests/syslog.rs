@@ -84,7 +84,7 @@ async fn of_many_connections_only_a_few_store_at_once() {
     let message = format!("<13>{}\n", "x".repeat(200_000));
     let senders = futures_util::future::join_all((0..50).map(|_| served.send(message.as_bytes())));
     let at_once = intake::SYSLOG_BYTES_AT_ONCE / message.len();
-    // The outage ends only when the maximum number of writes is running. Without the limit, further writes would pile
+    // Each outage ends only when the maximum number of writes is running. Without the limit, further writes would pile
     // up in the meantime.
     let watch = async {
         for begun in (at_once..=50).step_by(at_once) {

@@ -1,4 +1,4 @@
-//! The storage of a test script: shards over a database in a temporary directory, without a Raft log in front of them.
+//! The storage for a test script: shards in a temporary database. Entries are applied directly, without a Raft log.
 
 use std::sync::Arc;
 
@@ -37,10 +37,10 @@ const LIMITS: Limits = Limits {
 pub(super) struct Spread {
     /// The number of shards that the series are spread over.
     pub(super) shards: u32,
-    /// The number of nodes that the shards are spread over. Queries go to the first node, and data from the others
-    /// arrives as messages.
+    /// The number of simulated nodes that the shards are spread over. Queries go to the first node, and data from the
+    /// others arrives as messages.
     pub(super) nodes: u32,
-    /// Whether parts of queries are evaluated on the nodes with the shards, so that samples stay there.
+    /// Whether parts of queries are evaluated on the nodes that hold the shards, so that their samples aren't sent.
     pub(super) push_down: bool,
 }
 
@@ -112,7 +112,8 @@ impl ScriptStorage {
         (xxh3_64(&labels_for_placement(labels.as_bytes())) % self.shards.len() as u64) as usize
     }
 
-    /// Applies the samples that `part_of` picks, in one entry for each shard.
+    /// Applies some samples of each series, in one entry for each shard. `part_of` gets the number of a series'
+    /// samples, and returns the range to apply.
     fn apply(
         &mut self,
         series: &[(Labels, SampleColumns)],
@@ -205,7 +206,7 @@ impl TestStorage for ScriptStorage {
     }
 }
 
-/// Returns the samples of the companion series that holds the start timestamps of `samples`.
+/// Returns the samples of the hidden series that holds the start timestamps of `samples`.
 fn starts_of(samples: &SampleColumns) -> SampleColumns {
     let mut companion = SampleColumns::new();
     for (t, start_ms) in samples.timestamps.iter().zip(&samples.starts) {
@@ -263,7 +264,7 @@ impl Source for ScriptStorage {
             let source = OneShard(shard);
             evaluate_part(request, &source, !self.is_here(number)).transpose()
         };
-        // Stop at the first shard that can't answer alone.
+        // Give up at the first shard that can't evaluate the part on its own.
         let answers = self.shards.iter().enumerate().map(answer);
         let mut all = Vec::new();
         for answer in answers {
