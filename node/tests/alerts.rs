@@ -65,7 +65,8 @@ const RULES: &str = "groups:\n- name: disks\n  interval: 1s\n  rules:\n  - recor
                      expr: min(disk_free)\n  - alert: DiskFull\n    expr: disk_free < 10\n    labels: {severity: page}\n    \
                      annotations: {summary: '{{ $labels.disk }} has {{ $value }} left'}\n";
 
-/// Runs a command line with a file of this name and text as its last argument, until it succeeds.
+/// Writes `text` to the file `name` in `dir`. Then runs the command `line` with that file as its last argument, and
+/// retries until it succeeds.
 pub(crate) fn apply(cluster: &Cluster, dir: &Path, name: &str, text: &str, line: &str) -> String {
     let file = dir.join(name);
     std::fs::write(&file, text).unwrap();

@@ -9,7 +9,8 @@ use crate::support::commands::said;
 use crate::support::{Cluster, JSON, TIMEOUT, agent, assert_contains, free_address, is_missing, post};
 
 const PROGRAM: &str = "prometheus-alertmanager";
-/// No notification is due before the test ends.
+/// The configuration of the Alertmanager that is compared. With its `group_wait`, no notification is due before the
+/// test ends.
 const OLD: &str = "
 route:
   receiver: pager
@@ -80,7 +81,7 @@ fn it_fails_only_if_an_alert_would_no_longer_reach_anybody() {
     assert!(has_passed, "{text}");
     assert_contains!(text, "alertname=Slow namespace=pay");
 
-    // No current alert takes this route.
+    // No current alert takes the new route, so only the example alerts can show the loss.
     let (has_passed, text) = compare_with(&OLD.replace(
         "routes: [",
         "routes: [{receiver: 'null', matchers: [namespace=shop]}, ",

@@ -12,7 +12,7 @@ use crate::support::{
 const MINUTE_MS: i64 = 60_000;
 const LOAD: &str = "avg(last_over_time(work[30m]))by(job)";
 
-/// Writes two days of twelve hosts. Those of the job `web` triple in the last 20 minutes.
+/// Writes two days of samples for twelve hosts. The values of the job `web` triple in the last 20 minutes.
 fn fill(nodes: &Nodes, end_ms: i64) {
     let host = |host: i64| {
         let job = ["web", "db"][host as usize % 2];
@@ -42,7 +42,7 @@ fn cache_hits(nodes: &Nodes, node: u64) -> u64 {
     exposed_metric(nodes.http(node), "quorate_fit_cache_hits_total") as u64
 }
 
-/// The node that evaluates the rule, once it fires for the job `web` alone.
+/// Waits until the rule fires for the job `web` only. Returns the node that evaluates the rule.
 fn await_firing(nodes: &Nodes, alive: &[u64]) -> u64 {
     let before = Vec::from_iter(alive.iter().map(|node| (*node, cache_hits(nodes, *node))));
     let (ruler, _) = *wait_for("an evaluation", || {

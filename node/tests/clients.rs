@@ -15,7 +15,8 @@ use serde_json::json;
 const STEP_MS: i64 = 15_000;
 const SAMPLES: i64 = 120;
 
-/// A cluster with counters, a gauge that goes stale, and native histograms; and the time of the last samples.
+/// Starts a cluster and writes counters, a gauge that goes stale, and native histograms. Also returns the time of the
+/// last samples.
 fn filled(dir: &Path) -> (Cluster, i64) {
     let cluster = Cluster::start(dir, 1);
     let last_ms = (now_ms() / STEP_MS - 1) * STEP_MS;
@@ -158,8 +159,8 @@ fn a_prometheus_that_reads_from_a_node_answers_as_the_node(cluster: &Cluster, la
         cluster.http(0)
     );
     let prometheus = Prometheus::start(&dir.join("prometheus"), &config, &[]);
-    // Only floats are compared, because 2.42 doesn't read histograms from a remote store yet. The queries end between
-    // samples, because a window includes its left end in 2.42 but not in 3.x.
+    // Only floats are compared, because Prometheus 2.42 doesn't read histograms from a remote store yet. The queries
+    // end between samples, because a window includes its left end in 2.42 but not in 3.x.
     let end_ms = last_ms + 1_000;
     let start = seconds(end_ms - 20 * 60_000);
     let end = seconds(end_ms);

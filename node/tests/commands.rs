@@ -17,8 +17,8 @@ const PRODUCT: &[&str] = &[
 ];
 
 /// The commands about certificates, removal, healing and upgrades that messages advise. Each comes with a test file,
-/// and the text in that file that runs the command. [`every_command_that_needs_only_a_node_succeeds`] runs the commands
-/// that aren't in `ONLY_PARSED`.
+/// and the text in that file that runs the command. Commands that aren't in `ONLY_PARSED` need no entry, because
+/// [`every_command_that_needs_only_a_node_succeeds`] runs them.
 const ADVISED: &[(&str, &str, &str)] = &[
     ("cert client", "node/tests/push/syslog.rs", "cert client"),
     ("cert init", "node/tests/access/new_ca.rs", "run(dir, &replace"),

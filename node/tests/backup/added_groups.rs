@@ -17,13 +17,14 @@ const ADDED_SPAN_GROUPS: (&str, RangeInclusive<u64>) = ("spans", 0x2_0003..=0x2_
 const ADDED_LINE_GROUPS: (&str, RangeInclusive<u64>) = ("lines", 0x2_0043..=0x2_0045);
 const CALLS: &str = r#"{ resource.service.name = "shop" } >> { resource.service.name = "cart" }"#;
 
-/// A request for each of these minutes before `now_ms`, with six lines of two streams.
+/// Returns one request for each number in `minutes`. It has six lines in two streams, from that number of minutes
+/// before `now_ms`.
 fn lines(now_ms: i64, minutes: Range<i64>) -> Vec<String> {
     let body = |minute| logs::body(now_ms - minute * MINUTE_MS, minute * 6..minute * 6 + 6);
     minutes.map(body).collect()
 }
 
-/// The number of `spans` or `lines` in some groups, once their replicas agree.
+/// Waits until the replicas of some groups agree, and returns the number of `spans` or `lines` in these groups.
 fn records_in(nodes: &Nodes, (name, ids): (&str, RangeInclusive<u64>)) -> u64 {
     wait_for("equal checksums", || {
         let checksums: Value =

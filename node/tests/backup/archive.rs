@@ -129,7 +129,7 @@ fn copies_repair_the_store_and_an_older_one_is_brought_up_to_date() {
         whole.flag()
     ));
     assert_eq!(total(&nodes), 240.0);
-    // The deleted backup has not come back, and the restart has not repeated the last request.
+    // Check that the deleted backup has not come back, and that the restart has not repeated the last request.
     nodes.run("backup create");
     assert_eq!(store.backups(&nodes).len(), backups.len());
 
@@ -162,7 +162,7 @@ fn a_backup_while_only_some_nodes_have_the_new_store_reports_no_loss() {
     import(&nodes, "first");
     import(&nodes, "second");
     nodes.run("backup create");
-    // The next backup rewrites the archived days, whatever the local retention.
+    // This deletion makes the next backup rewrite the archived days, whatever the local retention.
     assert_eq!(delete(&nodes, "first", true).0, 204);
     nodes.run(&format!("backup copy --to {} {}", new.url, store.flag()));
     nodes.stop(2);
@@ -210,7 +210,7 @@ fn a_rule_turns_to_the_replica_that_can_read_the_store() {
         nodes.add_flag(node, unmounted.clone());
         nodes.restart(node);
     }
-    // With this many groups, every node evaluates some.
+    // With this number of rule groups, every node evaluates some of them.
     let groups = 12;
     let mut rules = "groups:\n".to_owned();
     for group in 0..groups {
@@ -234,7 +234,8 @@ fn a_rule_turns_to_the_replica_that_can_read_the_store() {
 #[derive(Default)]
 struct Proxy {
     ignores_ranges: bool,
-    /// Whether the objects that were read by ranges are in a storage class that needs a restore.
+    /// Whether the objects in `ranged`, which were read with range requests, are now in a cold storage class and can't
+    /// be read without a restore.
     is_cold: bool,
     ranged: BTreeSet<String>,
 }

@@ -69,7 +69,7 @@ fn nothing_is_archived_until_every_replica_has_read_it() {
     assert_contains!(said, "node 3: its", "waits for the next backup");
     assert_eq!(archived_days(&nodes), 0);
 
-    // A node that is down blocks nothing.
+    // A node that is down doesn't keep days from being archived.
     nodes.stop(3);
     wait_until("archived days", || {
         nodes.try_run("backup create");
@@ -110,7 +110,8 @@ fn a_rehearsal_with_a_new_key_changes_nothing_in_the_store() {
     assert_contains!(rehearsal.run("audit"), "take the store over");
     live.assert_refused("backup create", "belongs to cluster");
 
-    // The rehearsal has wrapped both headers with its own key, and that key is lost when the rehearsal ends.
+    // The rehearsal has rewritten both headers of the store with its own key, and that key is lost when the rehearsal
+    // ends.
     drop(rehearsal);
     live.run("backup take-over --yes");
     live.run(&format!("backup verify {}", store.flag()));
@@ -241,8 +242,8 @@ fn headers_that_are_written_again_open_with_the_key_that_all_nodes_have() {
     let mut nodes = store.nodes(&LIMITS).bootstrapped(2, 2);
     import(&nodes, "first");
     nodes.run("backup create");
-    // Each node gets a first key that the other node lacks, so it doesn't matter which node coordinates the next
-    // backup.
+    // Each node's key file begins with a key that the other node lacks, so it doesn't matter which node coordinates the
+    // next backup.
     for node in [1, 2] {
         let keys = store.path(&format!("keys-{node}"));
         fs::write(

@@ -21,7 +21,7 @@ fn status(nodes: &Nodes) -> Value {
 #[test]
 fn the_archive_is_shown_and_recent_queries_do_not_wait_for_it() {
     let (bucket, store) = MockBucket::start();
-    // Each node reads half of the shards at the other.
+    // With two nodes and one replica per shard, each node reads half of the shards from the other node.
     let flags = ["--backup-interval=1h", "--read-max-concurrent=1"];
     let nodes = store.nodes(&flags).bootstrapped(2, 1);
     turn_on(&nodes);
@@ -86,7 +86,7 @@ fn recent_queries_pass_one_that_hangs(nodes: &Nodes, bucket: &MockBucket) -> BTr
     let (note_key, keys) = mpsc::channel();
     bucket.set_rule(move |request| {
         let _ = note_key.send(request.key.to_owned());
-        // This returns when the sender is dropped.
+        // Block the request until the test drops `release`.
         let _ = released.recv();
         None
     });

@@ -49,16 +49,16 @@ fn archived_spans_and_lines_are_read_deleted_and_restored() {
     wait_until("the counts of records", || {
         (1..=3).all(|node| stored(node) == [150.0, 500.0])
     });
-    // Wait until the span metrics have counted all spans. Otherwise that count would read the spans from the archive
-    // later, and so put them into the cache.
+    // Wait until the span metrics have counted all spans. Otherwise they would later read the spans from the archive,
+    // and so put them into the cache.
     await_value(&nodes, "sum(traces_spanmetrics_calls_total)", "150");
     wait_until("all replicas have dropped their copies", || {
         nodes.run("backup create");
         (1..=3).all(|node| stored(node) == [0.0; 2])
     });
 
-    // Nothing is cached yet, so reads of the archive fail without the store. A trace counts as recent if it is more
-    // than an hour later than the archived traces.
+    // Nothing is cached yet, so reads of the archive fail without the store. Only a recent trace can be read: one that
+    // is more than an hour newer than the archived traces.
     store.take_away(&nodes);
     let (status, text) = trace(&nodes, 7);
     assert!(
@@ -165,7 +165,7 @@ fn a_write_names_the_store_that_hangs_and_a_successor_is_warned_of_the_archive()
 
     let (release, released) = mpsc::channel::<()>();
     bucket.set_rule(move |_| {
-        // This returns when the sender is dropped.
+        // Block the request until the test drops `release`.
         let _ = released.recv();
         None
     });

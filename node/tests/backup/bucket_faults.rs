@@ -87,7 +87,8 @@ fn a_backup_outlasts_an_outage_of_two_minutes_and_uploads_no_shard_again() {
     let (bucket, store) = MockBucket::start();
     let nodes = store.nodes(&[]).bootstrapped(3, 3);
     nodes.await_voters(&[1, 2, 3]);
-    // Replicas have the same objects if they have flushed only once.
+    // Make several backups, each of which flushes. Replicas that have flushed only once have identical objects, so a
+    // second upload by another replica wouldn't show in the bucket's size.
     for job in ["a", "b", "c"] {
         write(&nodes, 1, job, 2_000);
         nodes.run("backup create");

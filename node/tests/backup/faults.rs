@@ -6,7 +6,7 @@ use super::{KEY, Store, delete, metric, samples, write};
 use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, tsdb_admin, wait_for, wait_until};
 
-/// Asserts that a restore ends with this reason. Returns the node, which can be started again.
+/// Asserts that a restore fails with this reason. Returns the node, which can be started again.
 fn refused_restore(store: &Store, reason: &str) -> Nodes {
     let mut nodes = store.nodes(&[&format!("--restore-from={}", store.url)]);
     nodes.start_initial_members(1, 1, |_| Vec::new());

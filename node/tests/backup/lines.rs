@@ -16,7 +16,7 @@ fn lines_are_restored_once_and_equal_ones_as_often_as_they_were_stored() {
     let restore = |flags: &str| nodes.run(&format!("backup restore {} --kind lines{flags}", store.flag()));
     let delete = |text: &str| nodes.run(&format!(r#"logs delete {ALL}|="{text}" --yes --no-backup"#));
     let start_ms = now_ms() - 60_000;
-    // This many lines need several requests of a restore, and several pages of an export.
+    // With this number of lines, a restore needs several requests, and an export needs several pages.
     for first in (0..20_000).step_by(5_000) {
         push(&nodes, 1, &body(start_ms, first..first + 5_000));
     }

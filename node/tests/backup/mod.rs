@@ -28,7 +28,7 @@ use crate::support::nodes::Nodes;
 use crate::support::{data, exposed_metric, float_series, now_ms, remote_write, tsdb_admin, wait_until};
 
 pub(crate) const KEY: &str = "only for tests: 0123456789abcdefghij\n";
-/// Enough series for every shard to get some.
+/// The number of series of each job. It is large enough for every shard to get some.
 const SERIES: u64 = 32;
 
 /// A store, its key, and a configuration file that names both.
@@ -72,7 +72,7 @@ impl Store {
         Nodes::new(&Vec::from_iter(flags.chain([self.flag()])))
     }
 
-    /// A new cluster with the content of a backup.
+    /// Restores a backup into a new cluster of `count` nodes.
     fn restore(&self, backup: &str, count: u64) -> Nodes {
         let flags = [format!("--restore-from={}", self.url), format!("--at={backup}")];
         self.nodes(&[&flags[0], &flags[1]])
@@ -98,7 +98,7 @@ impl Store {
         std::fs::rename(&self.url, self.path("away")).unwrap();
     }
 
-    /// The objects of a directory.
+    /// Returns the paths of all objects. This works only for a store in a directory.
     fn objects(&self) -> Vec<PathBuf> {
         let entries = |dir: &Path| std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
         entries(&self.path("store/objects"))
@@ -123,7 +123,7 @@ pub(crate) fn write(nodes: &Nodes, node: u64, job: &str, samples: i64) {
             ("instance", &instance.to_string()),
         ];
         let one = float_series(&labels, samples);
-        // A sender retries a write that fails during a change of leaders.
+        // Retry, as a real sender would, because a write can fail while leaders change.
         wait_until("a write", || {
             remote_write(nodes.http(node), vec![one.clone()]).0 == 204
         });

@@ -14,7 +14,8 @@ use crate::support::{assert_contains, data, wait_for, wait_until};
 const SLOW: &str = "--store-bytes-per-second=1MiB";
 const SAMPLES: i64 = 30_000;
 
-/// A scrape job, two alerts for the series of the job `later`, a silence for one of them, and a dashboard.
+/// Configures a scrape job, two alerts for the series of the job `later`, a silence for one of the alerts, and a
+/// dashboard.
 fn configure(nodes: &Nodes, hook: &Hook) {
     let alert = |name: &str| json!({"alert": name, "expr": "count(noise{job='later'}) > 0"});
     let rules =
@@ -67,7 +68,7 @@ fn is_quiet_until_resumed(nodes: &Nodes, hook: &Hook) {
     nodes.assert_refused("backup create", "quorate cluster resume");
     write(nodes, 2, "later", 1);
     assert!(delete(nodes, "later", false).1.contains("nothing was changed"));
-    // If rules and scrapes were running, they would have run twice by that time.
+    // Wait 2.5 s. If rules and scrapes were running, they would run twice in that time.
     let quiet_until = value(nodes, 1, "vector(time())") + 2.5;
     wait_until("the clock", || value(nodes, 1, "vector(time())") > quiet_until);
     assert_eq!((scrapes(), value(nodes, 1, "count(ALERTS)")), (restored, 0.0));
@@ -103,7 +104,7 @@ pub(super) fn outlasts_trouble_and_is_restored_into_one_node_and_five(store: &St
     nodes.await_voters(&Vec::from_iter((1..=4).filter(|node| *node != killed % 3 + 1)));
     load.finish();
 
-    // Without writes, the checksums of the source and of its copy can be compared.
+    // Stop the scrapes, because the checksums of the source and of its copy can be compared only without writes.
     nodes.run("scrape delete");
     let token = nodes.run("access token add restored --role admin@*");
     nodes.token = Some(token.trim().to_owned());

@@ -1,4 +1,4 @@
-//! Tests the explanation that is shown, and the backup that is made, before the retention is shortened.
+//! Before the retention is shortened, an explanation is shown and a backup is made. These tests check both.
 
 use super::Store;
 use crate::support::assert_contains;

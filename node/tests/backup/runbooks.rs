@@ -115,7 +115,8 @@ fn one_survivor_recovers_and_the_lost_majority_cannot_return() {
     assert_contains!(nodes.run("cluster recover --lost 2,3"), "An earlier recovery");
     write(&nodes, 1, "later", 10);
 
-    // The lost nodes have a majority among themselves.
+    // Run the lost nodes without the survivor. They have a majority among themselves, but must not be able to make a
+    // backup.
     nodes.stop(1);
     nodes.start_again(2);
     nodes.restart(3);
@@ -263,7 +264,7 @@ fn a_lost_site_is_restored_from_a_scheduled_backup() {
     nodes.assert_refused("backup create", "backup take-over");
     runbook.run_rest(&nodes);
     write(&nodes, 1, "later", 10);
-    // The flag does no harm at the next start.
+    // The flag that restored the backup does no harm at the next start.
     nodes.kill(1);
     nodes.restart(1);
     assert_eq!(

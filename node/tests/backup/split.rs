@@ -21,7 +21,8 @@ fn write_families(nodes: &Nodes) {
     });
 }
 
-/// Returns the responses to several kinds of request. The last two kinds go only to the shard that the ring names.
+/// Returns the responses to several kinds of request. The requests for one family's metadata and for one target's
+/// series go only to the shard that the ring names.
 fn answers(nodes: &Nodes, time: &str) -> Vec<Value> {
     let get = |path, parameter| {
         data(
@@ -46,7 +47,7 @@ fn answers(nodes: &Nodes, time: &str) -> Vec<Value> {
     all
 }
 
-/// The number of shards, and of the series in all of them.
+/// Returns the number of shards, and the total number of series in them.
 fn shards_and_series(nodes: &Nodes, replicas: usize) -> (usize, u64) {
     let shards = nodes.equal_checksums(replicas).len();
     let checksums: Value = serde_json::from_str(&nodes.run("cluster checksums --json")).unwrap();
@@ -89,7 +90,8 @@ fn a_cluster_moves_to_twice_as_many_shards() {
     let new = with_shards("8").bootstrapped(3, 3);
     assert_contains!(new.run(&runbook.next()), "is quiet");
     assert_eq!(answers(&new, &time), before);
-    // No series is registered a second time, so each is where the ring sends its samples.
+    // Write the same series again. None of them is registered a second time, which shows that each is on the shard that
+    // the ring names.
     write(&new, 2, "api", 1);
     write_families(&new);
     assert_eq!(shards_and_series(&new, 3), (8, series));

@@ -38,7 +38,7 @@ fn put_config(nodes: &Nodes, secret: &str) {
     );
 }
 
-/// All that the commands show of a tenant's objects.
+/// Returns what the commands show of a tenant's rules, silences, notification configuration and dashboard.
 fn objects(nodes: &Nodes, tenant: &str) -> [String; 4] {
     let lines = [
         "rules show",

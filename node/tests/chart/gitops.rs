@@ -10,7 +10,7 @@ use super::release::CHART;
 use crate::support::commands::succeeded;
 
 const ALL_VALUES: &str = include_str!("all_values.yaml");
-/// A release with the values that conflict with those of `all_values.yaml`.
+/// Further values, which are rendered separately because they conflict with `all_values.yaml`.
 const MORE_VALUES: &str =
     "kubeStateMetrics: {existing: {namespace: kube-system, selector: {app: a}, port: 9090}}";
 /// Alternative settings for values that depend on each other. Such values can't be reset to their defaults one at a
@@ -39,7 +39,7 @@ fn render(values: &Value) -> Option<Render> {
     Some(Render { hooks, compared })
 }
 
-/// The JSON pointer of each value that isn't a mapping with entries.
+/// Returns the JSON pointer of each leaf, which is any value other than a non-empty mapping.
 fn leaves(values: &Value, pointer: &str) -> Vec<String> {
     let Some(entries) = values.as_object().filter(|entries| !entries.is_empty()) else {
         return vec![pointer.to_owned()];
@@ -106,11 +106,11 @@ fn conda_a_change_of_any_value_changes_an_object_that_is_no_hook() {
             unnoticed.push(pointer);
         }
     }
-    // `enabled` is the only exception. It is meant for a parent chart, and this chart refuses any other setting of it.
+    // Only `enabled` changes no object. It is meant for a parent chart, and this chart refuses any other setting of it.
     assert_eq!(unnoticed, ["/enabled"]);
 }
 
-/// Another setting of the same type.
+/// Returns a different setting of the same type, or `None` if there is no simple way to make one.
 fn other_than(setting: &Value) -> Option<Value> {
     match setting {
         Value::Bool(is_on) => Some(json!(!is_on)),

@@ -1,4 +1,4 @@
-//! Plays the scheduler and the kubelet: binds pods, runs their containers and probes, and reports their status.
+//! Acts as the scheduler and the kubelet: binds pods, runs their containers and probes, and reports their status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -20,9 +20,9 @@ const ROUND: Duration = Duration::from_millis(250);
 /// The threads that run the pods. They end with the process.
 pub(super) struct Kubelet {
     api: Api,
-    /// The latest sandbox of each pod's name, with its main container.
+    /// The latest sandbox and the main container of each pod, keyed by the pod's name.
     pods: Mutex<BTreeMap<String, (Arc<Sandbox>, Value)>>,
-    /// The fewest pods that were ready at once.
+    /// The lowest number of pods that were ready at the same time.
     fewest_ready: AtomicUsize,
 }
 
@@ -43,7 +43,7 @@ impl Kubelet {
         kubelet
     }
 
-    /// The fewest pods that were ready at once since the last call.
+    /// Returns the lowest number of pods that were ready at the same time since the last call.
     pub(super) fn take_fewest_ready(&self) -> usize {
         self.fewest_ready.swap(usize::MAX, Ordering::Relaxed)
     }
@@ -141,7 +141,7 @@ impl Worker<'_> {
             .send("PATCH", &format!("pods/{}/status", self.name), &status);
     }
 
-    /// Runs the container until it exits, or the pod is deleted. Returns whether to start it again.
+    /// Runs the container until it exits, or until the pod is deleted. Returns whether the container must be restarted.
     fn supervise(&self, container: &Value) -> bool {
         let mut child = self.spawn(container);
         self.report("Running", false);
@@ -193,7 +193,7 @@ struct Probe<'a> {
     port: &'a Value,
     due: Instant,
     failures: u64,
-    /// The probe's result. `None` until it has succeeded, or has failed often enough.
+    /// The probe's result. It is `None` until the probe has succeeded, or has reached its threshold of failures.
     result: Option<bool>,
 }
 

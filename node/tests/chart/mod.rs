@@ -135,7 +135,8 @@ impl Release {
         text(&self.api.get("configmaps/quorate").unwrap()["data"]["cluster-id"]).to_owned()
     }
 
-    /// Argo CD sees no Secret, so it runs the hook that creates one at each sync.
+    /// Checks that running the hook that creates the CA again keeps the existing CA. Argo CD can't see Secrets when it
+    /// renders the chart, so it runs that hook at each sync.
     fn keep_ca_in_gitops(&self) {
         let ca = || self.api.get("secrets/quorate-authority").unwrap()["data"].take();
         let before = ca();
@@ -151,9 +152,9 @@ impl Release {
         assert_eq!(ca(), before);
     }
 
-    /// Checks that an upgrade without the Secret advises a command. With the CA from that command, an installation over
-    /// the retained claims continues the same cluster. The release is reinstalled because the test's kubelet doesn't
-    /// update the files of running pods.
+    /// Deletes the CA's Secret, and checks that an upgrade is then refused with advice to run a command. Then checks
+    /// that with the CA from that command, an installation over the retained claims continues the same cluster. The
+    /// release is reinstalled because the test's kubelet doesn't update the files of running pods.
     fn replace_lost_ca(&self) {
         let cluster = self.recorded_cluster();
         run("kubectl delete secret/quorate-authority");
@@ -180,8 +181,8 @@ impl Release {
         assert_eq!(self.recorded_cluster(), cluster);
     }
 
-    /// Checks that empty pods aren't mistaken for the cluster that had the data, until the value `allowBootstrap` lets
-    /// them bootstrap.
+    /// Checks that after all volumes are lost, the empty pods don't bootstrap a new cluster until the value
+    /// `allowBootstrap` permits it.
     fn lose_all_volumes(&self) {
         let restart = || {
             run("kubectl scale statefulset/quorate --replicas 0");
@@ -225,7 +226,8 @@ impl Release {
         assert_eq!(generation(), before);
     }
 
-    /// Waits for a pod that has lost its volume, restarts one pod at a time, keeps the authority, and applies the new settings.
+    /// Checks that an upgrade waits for a pod that has lost its volume, restarts one pod at a time, keeps the CA, and
+    /// applies the new settings.
     fn upgrade(&self) {
         let authority = || self.api.get("secrets/quorate-authority").unwrap()["data"].take();
         let before = authority();
@@ -251,7 +253,7 @@ impl Release {
         }
     }
 
-    /// Scaling restarts none of the pods that stay.
+    /// Scales up and down, and checks that none of the pods that stay is restarted.
     fn scale(&self) {
         let uids = self.uids();
         helm_upgrade("--set replicas=5");
@@ -261,7 +263,8 @@ impl Release {
         assert_eq!(self.uids(), uids);
     }
 
-    /// The pods of the removed nodes return with their old volumes.
+    /// Rolls the release back to five pods. The pods of the removed nodes return with their old volumes, and must join
+    /// as new nodes.
     fn roll_back(&self) {
         let old = claimed_dir(&self.api.get("persistentvolumeclaims/data-quorate-4").unwrap()).join("node-4");
         assert!(old.join("IDENTITY").exists());

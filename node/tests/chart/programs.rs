@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::support::commands::output;
 
-/// A command of these words, none of which has a space.
+/// Builds a command by splitting `words` at whitespace.
 pub(super) fn command(words: &str) -> Command {
     let mut words = words.split_whitespace();
     let mut command = Command::new(words.next().unwrap());

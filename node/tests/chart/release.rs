@@ -1,4 +1,5 @@
-//! Reaches and changes the release `quorate`, whichever kubelet runs it. The working directory has its CA as `ca.crt`.
+//! Helpers that connect to the Helm release `quorate` and change it, under either the fake or the real kubelet. The
+//! working directory has the release's CA as `ca.crt`.
 
 use quorate_client::{Client, ClientBuilder, MembershipStatus, TlsConfig};
 
@@ -13,7 +14,8 @@ pub(super) fn host(pod: u64) -> String {
     format!("quorate-{pod}.quorate-nodes.{NAMESPACE}.svc.cluster.local")
 }
 
-/// The body and the status of a response of pod 1. Unlike the nodes, curl verifies certificates with OpenSSL.
+/// Requests a path from pod 1, and returns the response's body followed by its status. Unlike the nodes, curl verifies
+/// certificates with OpenSSL.
 pub(super) fn curl(flags: &str, path: &str) -> String {
     let words = format!(
         "curl --silent --max-time 10 --cacert ca.crt --write-out %{{http_code}} {flags} https://{}:7400{path}",

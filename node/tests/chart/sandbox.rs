@@ -1,4 +1,5 @@
-//! What a container runtime does: a network namespace for each pod, and for each container a root like that of the image.
+//! Acts as a container runtime: gives each pod a network namespace, and each container a root file system like that of
+//! the image.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -148,7 +149,7 @@ impl Sandbox {
         dir
     }
 
-    /// The files that a source of a volume gives.
+    /// Returns the files that one source of a volume provides, such as a ConfigMap or a Secret.
     fn files(&self, api: &Api, source: &Value) -> Vec<(String, Vec<u8>)> {
         let entries = |path: String, decode: fn(&str) -> Vec<u8>| {
             let object = wait_for(&path, || api.get(&path));
@@ -230,7 +231,7 @@ impl Sandbox {
         }
     }
 
-    /// The image's entrypoint in a container, with these arguments.
+    /// Returns a command that runs the image's entrypoint in a container, with these arguments.
     pub(super) fn command(&self, container: &Value, args: &[Value]) -> Command {
         let ids = &self.pod["spec"]["securityContext"];
         let mut command = command(&format!(

@@ -133,14 +133,14 @@ impl Objects {
         found.unwrap_or_else(|| panic!("there is no {kind} {name}"))
     }
 
-    /// The nodes' file `config` or `objects`. It is empty if they have none.
+    /// Returns the text of the nodes' file `config` or `objects`, or an empty text if they don't have that file.
     fn file(&self, name: &str) -> &str {
         let pod = &self.get("StatefulSet", "quorate")["spec"]["template"];
         let annotation = &pod["metadata"]["annotations"][format!("quorate/{name}")];
         annotation.as_str().unwrap_or_default()
     }
 
-    /// The arguments of each container of a hook, in their order, one on each line.
+    /// Returns one line for each container of a hook, in order, with the container's arguments.
     fn commands(&self, job: &str) -> String {
         let mut lines = Vec::new();
         for container in containers(self.get("Job", job)) {
@@ -338,7 +338,7 @@ fn check_guide() {
     }
 }
 
-/// The admission policy, and the refusals that depend on what is installed. The pods stay pending.
+/// Checks the admission policy, and the refusals that depend on what is already installed. The pods stay pending.
 fn guard_installed_release() {
     let flags = "--no-hooks --set authority.existingSecret=ca,replicas=5";
     output(&mut helm("install", flags));

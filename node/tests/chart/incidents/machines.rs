@@ -20,7 +20,8 @@ const NETWORK: &str = "198.18";
 const PORTS: [u16; 3] = [10250, 9153, 8080];
 /// The time between two rounds over all pods.
 const ROUND: Duration = Duration::from_secs(1);
-/// A tenth of the time after which Kubernetes considers a Node without heartbeats to be down.
+/// How long it takes until a Node that was turned off is marked as down. This is a tenth of the time that Kubernetes
+/// waits for heartbeats.
 const GRACE: Duration = Duration::from_secs(5);
 
 /// What a Node does.
@@ -37,7 +38,7 @@ pub(super) enum State {
 #[derive(Default)]
 struct Machine {
     state: Option<State>,
-    /// The response of the Node's kubelet.
+    /// The metrics that the Node's kubelet serves.
     metrics: String,
     pods: u8,
 }
@@ -136,7 +137,7 @@ impl Machines {
         running.map(|(node, _)| *node).collect()
     }
 
-    /// Starts new pods, lets those of Jobs succeed, and removes those that are being deleted.
+    /// Starts new pods, marks the running pods of Jobs as succeeded, and removes the pods that are being deleted.
     fn run_pods(&self) {
         let running = self.with_kubelets();
         for pod in list(&self.api.get("/api/v1/pods").unwrap()["items"]) {

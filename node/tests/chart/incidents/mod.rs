@@ -22,7 +22,8 @@ const CONTROLLERS: &str = "serviceaccount,garbagecollector,deployment,replicaset
 const NODES: u8 = 50;
 const DEAD: u8 = 1;
 const DRAINED: u8 = 2;
-/// The two Nodes that an autoscaler turns off. The autoscaler deletes only the second Node in time.
+/// The two Nodes that an autoscaler turns off. The autoscaler deletes the second Node promptly, but leaves the first
+/// Node registered.
 const REMOVED: [u8; 2] = [3, 4];
 const WITH_FULL_CLAIM: u8 = 5;
 const RESTARTED: std::ops::Range<u8> = 10..30;
@@ -56,8 +57,8 @@ fn child_plays_the_incidents() {
     run("kubectl --namespace shop rollout restart deployment/web");
     run("kubectl --namespace shop rollout status deployment/web --timeout 2m");
 
-    // This pod's alert is pending for longer than any alert that the events above could raise, so its notification ends
-    // the test.
+    // This pod's alert stays pending longer than any alert that the events above could raise. So once its notification
+    // arrives, no other notification can still be on its way.
     create(&pod(
         "shop",
         "too-large",
@@ -135,7 +136,7 @@ impl Site {
         }
     }
 
-    /// The Node stays off, as during a repair.
+    /// Drains a Node and turns it off. It stays off, as during a repair.
     fn drain(&self) {
         run(&format!("kubectl drain {} --force --timeout 2m", name(DRAINED)));
         self.machines.turn_off(DRAINED);
@@ -151,7 +152,7 @@ impl Site {
         run(&format!("kubectl delete node {}", name(REMOVED[1])));
     }
 
-    /// A pod waits for a new Node, which is not ready at first.
+    /// Creates a pod that has to wait for a new Node, and then adds that Node, which is not ready at first.
     fn scale_up(&self) {
         create(&pod("shop", "waiting", &json!({"nodeSelector": {"pool": "new"}})));
         self.await_pending("KubernetesPodNotScheduled", "pod='waiting'");
@@ -161,7 +162,7 @@ impl Site {
         run("kubectl --namespace shop wait pod/waiting --for condition=Ready --timeout 2m");
     }
 
-    /// One Job finishes. The other fits nowhere, and is cancelled.
+    /// Runs two Jobs. One finishes, and the other fits on no Node and is cancelled.
     fn run_jobs(&self) {
         for (name, selector) in [("finished", json!({})), ("cancelled", json!({"pool": "none"}))] {
             let template = pod(
@@ -183,7 +184,8 @@ impl Site {
         wait_until(&query, || self.count(&query) == 1);
     }
 
-    /// Each restarted kubelet has reported two changes within a second, and is ready after the last.
+    /// Each restarted kubelet has reported "not ready" and then "ready" within a second. Asserts that "ready" is stored
+    /// as the newer event.
     fn assert_events_are_in_order(&self) {
         for node in RESTARTED {
             let query = format!(
@@ -250,7 +252,7 @@ fn create_workloads(api: &Api) {
     let metadata = json!({"namespace": "shop", "name": "models"});
     create(&json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}));
 
-    // A managed control plane lists an address at which nobody can scrape it.
+    // Imitate a managed control plane, whose Endpoints list an address that nobody can scrape.
     let subset =
         json!({"addresses": [{"ip": format!("{NETWORK}.1")}], "ports": [{"name": "https", "port": 443}]});
     let metadata = json!({"namespace": "default", "name": "kubernetes"});

@@ -1,4 +1,4 @@
-//! Three nodes with the monitors, the permissions and the rules of the chart's defaults, and a receiver that records.
+//! Three nodes with the chart's default monitors, permissions and rules, and a receiver that records the notifications.
 //!
 //! The durations of the rules are a tenth of the real ones, and the monitors use neither TLS nor a token.
 
@@ -18,7 +18,7 @@ use crate::support::commands::output;
 const SPEED: u64 = 10;
 /// The rule files that are left out, because their alerts would depend on the test's machine or fire at all times.
 const LEFT_OUT: [&str; 2] = ["quorate.yml", "watchdog.yml"];
-/// An application's monitor, for the pods with a port of this name.
+/// An application's monitor, which selects the pods that have a port named `web`.
 const APPLICATIONS: &str = "
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -65,7 +65,7 @@ impl Release {
         Release { cluster, receiver }
     }
 
-    /// The status, the name and the subject of each alert of each notification so far, sorted.
+    /// Returns the status, the name and the summary of each alert that was notified so far, sorted.
     pub(super) fn notifications(&self) -> Vec<String> {
         let mut all = Vec::new();
         for request in self.receiver.requests() {
@@ -107,7 +107,7 @@ fn write_monitors() {
     fs::write("monitors.yaml", plain + APPLICATIONS).unwrap();
 }
 
-/// The standard files that the last hook applies.
+/// Returns the names of the standard rule files that the chart's last hook applies, except for `LEFT_OUT`.
 fn rule_files() -> Vec<String> {
     let hooks = render("hooks.yaml");
     let paths = hooks.split("/examples/rules/").skip(1);

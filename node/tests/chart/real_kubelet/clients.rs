@@ -14,7 +14,7 @@ use crate::support::{assert_contains, now_ms};
 /// The declared token of the Secret `client`.
 pub(super) const TOKEN: &str = "0123456789abcdef0123";
 
-/// The last document of a recipe, for the release of the test.
+/// Returns the last YAML document of a recipe, with its addresses changed to those of the test's release.
 fn recipe(file: &str) -> Value {
     let text = std::fs::read_to_string(format!("{ROOT}/examples/kubernetes/{file}")).unwrap();
     let text = text.replace("quorate.quorate.svc", &format!("quorate.{NAMESPACE}.svc"));

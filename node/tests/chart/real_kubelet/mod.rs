@@ -147,8 +147,8 @@ fn exec(words: &str) -> String {
     run(&format!("kubectl exec quorate-1 -- /usr/bin/quorate {words}"))
 }
 
-/// Returns the body of a successful `GET`. The host name is completed as it would be in a pod, and the certificate must
-/// have the name as it is given.
+/// Returns the body of a successful `GET`. The Service's host name is resolved with the suffix `.cluster.local`, as it
+/// would be in a pod, but the certificate must match the name in `url`.
 fn request(url: &str, token: &str, parameters: &[(&str, &str)]) -> anyhow::Result<String> {
     let mut curl = command("curl --silent --show-error --fail-with-body --max-time 20 --cacert ca.crt --get");
     let host = format!("quorate.{NAMESPACE}.svc");

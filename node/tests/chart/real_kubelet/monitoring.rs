@@ -141,7 +141,8 @@ fn child_sees_a_crashing_pod() {
     say(exec("alerts list"));
 }
 
-/// The measurements come from the metrics that the cluster has stored about the agent's containers.
+/// Measures the agent's CPU and memory, by querying the metrics that the cluster has stored about the agent's
+/// containers.
 #[test]
 #[ignore = "another test starts it"]
 fn child_measures_the_agent() {
