@@ -313,7 +313,7 @@ fn shown_texts() -> Vec<String> {
     for (_, source) in sources.filter(|(path, _)| !is_test(path)) {
         // Comments and tests are left out, because users never see them.
         let shown = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        // A string may continue on the next line.
+        // Join the lines of strings that are continued with a backslash.
         let shown: String = shown.split("\\\n").map(str::trim_start).collect();
         let lines = shown.lines().filter(|line| !line.trim().starts_with("//"));
         texts.extend(lines.map(str::to_owned));
@@ -378,7 +378,7 @@ fn only_parsed(line: &str) -> bool {
     line == "quorate dev" || ONLY_PARSED.iter().any(|(start, _)| line.starts_with(start))
 }
 
-/// The words of each call of `quorate` in a line, as a shell splits it.
+/// Splits a line into words as a shell does, and returns the words of each call of `quorate`.
 fn calls(line: &str) -> Vec<Vec<String>> {
     let mut calls = Vec::new();
     let mut words = Vec::new();
@@ -445,7 +445,7 @@ fn every_command_in_a_block_or_a_message_is_understood() {
     }
 }
 
-/// Messages that leave out the program's name, as in "the command `cert node`".
+/// Returns the commands that messages mention without the program's name, as in "the command `cert node`".
 fn abbreviated_commands() -> Vec<String> {
     let all = command_line::command();
     let is_command = |span: &&str| {
@@ -569,7 +569,7 @@ fn both_orders_of_a_check_and_the_usual_verbs_are_understood() {
     }
 }
 
-/// Runs a line as a shell does, in a home where a development cluster runs.
+/// Runs a line in bash. `home` is the home directory, in which a development cluster runs.
 fn run(line: &str, home: &Path) {
     let programs = crate::support::binary().with_file_name("");
     let path = std::env::var("PATH").unwrap();

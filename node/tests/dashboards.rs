@@ -27,7 +27,7 @@ fn send(address: &str, token: &str, method: &str, path: &str, body: &str) -> (u1
     )
 }
 
-/// A dashboard of this many bytes that compresses badly, so that it takes several entries of the log.
+/// Returns a dashboard of this size. It compresses badly, so it takes several entries of the log.
 fn large(bytes: usize) -> String {
     let empty = json!({"uid": "large", "title": "Large", "panels": [], "description": ""}).to_string();
     let mut state = 1_u64;
@@ -65,7 +65,7 @@ fn files_are_checked_before_any_is_applied(nodes: &Nodes) {
     ));
 }
 
-/// `editor` and `reader` are of one tenant, in which there is no dashboard yet.
+/// `editor` and `reader` are tokens for the same tenant, which has no dashboard yet.
 fn roles_and_revisions_guard_changes(nodes: &Nodes, editor: &str, reader: &str) {
     let edit = |method: &str, path: &str, body: &str| send(nodes.http(1), editor, method, path, body);
     let read = |method: &str, path: &str, body: &str| send(nodes.http(2), reader, method, path, body);

@@ -41,7 +41,7 @@ fn tool(name: &str, args: &[&str]) -> Option<Output> {
     }
 }
 
-/// The services of the compose file by name, its anchors resolved.
+/// Returns the services of the compose file by name, with YAML anchors resolved.
 fn services() -> BTreeMap<String, Value> {
     let mut compose: Value = serde_saphyr::from_str(&text("compose/compose.yaml")).unwrap();
     serde_json::from_value(compose["services"].take()).unwrap()

@@ -45,7 +45,7 @@ fn visible_samples(address: &str) -> i64 {
     instant_value(address, "sum(count_over_time(noise[10d])) or vector(0)").unwrap() as i64
 }
 
-/// Returns the total length of the files in a folder. Some may be deleted meanwhile.
+/// Returns the total size of the files in a folder. A file that is deleted meanwhile counts as empty.
 fn bytes_in(path: &Path) -> u64 {
     match std::fs::read_dir(path) {
         Ok(entries) => entries.flatten().map(|entry| bytes_in(&entry.path())).sum(),
@@ -59,14 +59,15 @@ fn deleting_80_percent_of_the_series_gives_70_percent_of_the_folder_back() {
     let cluster = Cluster::start_with(dir.path(), 1, &[ADMIN]);
     let (node, folder) = (cluster.http(0), dir.path().join("node-1/data"));
     write_noise(node, SERIES, SAMPLES);
-    // This flushes and empties the log, so that no sample is counted twice.
+    // `clean_tombstones` flushes the shards and purges their logs, so that no sample is on the disk twice.
     assert_eq!(tsdb_admin(node, "clean_tombstones", &[]).0, 204);
     let before = bytes_in(&folder);
     let all = SERIES as i64 * SAMPLES;
     assert_eq!(stored_samples(node), all);
     assert!(before < 10 * all as u64, "{before} bytes");
 
-    // Nothing else is written, and no flush is due for a quarter of an hour.
+    // Nothing else is written, and no flush is due for a quarter of an hour. So only `clean_tombstones` can free the
+    // space.
     delete_four_fifths(node);
     assert_eq!(tsdb_admin(node, "clean_tombstones", &[]), (204, String::new()));
     let after = bytes_in(&folder);
@@ -121,7 +122,8 @@ fn deleted_samples_leave_an_idle_node_unasked() {
     write_noise(node, SERIES, SAMPLES);
     assert_eq!(tsdb_admin(node, "clean_tombstones", &[]).0, 204);
     cluster.stop();
-    // After a restart, the first compaction pass doesn't have to wait for the pause that follows a pass.
+    // Restart the node, so that the next compaction pass doesn't have to wait for the pause that follows the previous
+    // pass.
     let cluster = Cluster::start_with(dir.path(), 1, &[ADMIN]);
     let node = cluster.http(0);
     let before = bytes_in(&folder);

@@ -11,7 +11,7 @@ use crate::logs::{ALL, exported};
 use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, post, wait_for, wait_until};
 
-/// Stores documents as Elasticsearch does for the action `create`.
+/// A mock of Elasticsearch, which stores documents as the action `create` does.
 #[derive(Default)]
 struct Index {
     /// The messages by index and id.

@@ -14,7 +14,8 @@ fn got(hook: &Hook, status: &str) -> Vec<String> {
     let received = hook.received().into_iter().filter(|(found, ..)| found == status);
     let mut names: Vec<String> = received.map(|(.., name)| name).collect();
     names.sort();
-    // A notification comes twice if the leader was killed before it had noted the delivery.
+    // Remove duplicates, because a notification is sent twice if the leader was killed before it had recorded the
+    // delivery.
     names.dedup();
     names
 }

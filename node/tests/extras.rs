@@ -73,7 +73,8 @@ fn request(start_ms: i64) -> Request {
         };
         let first = exemplar("first", 0.5, start_ms);
         let second = exemplar("second", 2.0, start_ms + 1_500);
-        // Other senders put exemplars in the same series as the sample. Prometheus sends a separate series for each.
+        // Send both forms. Prometheus sends a separate series for each exemplar, and other senders put exemplars in the
+        // same series as the sample.
         if number % 2 == 0 {
             all.push(series(number, vec![sample], vec![first, second]));
         } else {
@@ -128,7 +129,7 @@ fn expected_metadata() -> Value {
     Value::Object((0..30).map(family).collect())
 }
 
-/// The data of an answer, and the nodes whose replicas were read for it.
+/// Returns the `data` of a response, and the nodes whose replicas were read for it.
 fn get(address: &str, path: &str, parameters: &[(&str, &str)], tenant: &str) -> (Value, BTreeSet<u64>) {
     let mut request = agent().get(format!("http://{address}/api/v1/{path}"));
     for (name, value) in parameters {
@@ -192,7 +193,7 @@ fn sum_of(cluster: &Cluster, name: &str) -> u64 {
 fn exemplars_and_metadata_are_read_from_every_node() {
     let dir = tempfile::tempdir().unwrap();
     let start_ms = now_ms() - 60_000;
-    // Three replicas of each shard: every node lacks some.
+    // With four nodes and three replicas of each shard, every node lacks some shards.
     let cluster = Cluster::start(dir.path(), 4);
     let (status, text) = cluster.write(0, &request(start_ms));
     assert_eq!(status, 204, "{text}");
@@ -296,7 +297,7 @@ async fn grpc_takes_and_gives_what_http_does() {
     }
 }
 
-/// What Prometheus scrapes.
+/// Returns the exposition that Prometheus scrapes.
 fn page(start_ms: i64) -> String {
     let time = |ms: i64| format!("{:.3}", (start_ms + ms) as f64 / 1e3);
     let a = time(0);
@@ -323,7 +324,7 @@ fn page(start_ms: i64) -> String {
     .join("\n")
 }
 
-/// Answers every request with the page, until the process ends.
+/// Starts a server that responds to every request with `page`, and returns its address.
 fn serve(page: String) -> String {
     let content_type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     MockServer::start(move |_| Response::new(200, page.clone()).header("content-type", content_type))

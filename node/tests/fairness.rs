@@ -48,7 +48,8 @@ fn assert_response((status, text): (u16, String), expected: u16, part: &str) {
     assert!(status == expected && text.contains(part), "{status} {text}");
 }
 
-/// Clients of the tenant `busy` whose queries run or wait until the connections are dropped.
+/// Opens connections of the tenant `busy` that each send the query `ENDLESS`. The queries run or wait until the
+/// connections are dropped.
 fn flood(address: &str, clients: usize) -> Vec<TcpStream> {
     let client = |_| {
         let mut client = TcpStream::connect(address).unwrap();

@@ -136,7 +136,8 @@ impl Tenant<'_> {
             };
             Value::from_iter((0..bytes / 1_000).map(alert)).to_string()
         });
-        // Versions and annotations evict each other, so only dashboards are refused.
+        // Old annotations and old versions of dashboards are evicted to make room. So annotations are never refused,
+        // and only dashboards are.
         for _ in 0..20 {
             self.post(
                 "/api/annotations",
@@ -224,13 +225,14 @@ fn held_bytes(cluster: &Cluster, pool: &str, tenant: &str) -> f64 {
     )
 }
 
-/// A figure of the node's `/proc/PID/status`.
+/// Returns a value from the node's `/proc/PID/status`, in MiB.
 fn memory_mib(cluster: &Cluster, key: &str) -> usize {
     (status_bytes(cluster.nodes()[0].pid, key).unwrap() >> 20) as usize
 }
 
-/// Asserts that the peak memory is within the budget. The pages of the binary don't count here, because a test build is
-/// large. The node's own budget does count those pages, and lists may exceed that budget, just as queries may.
+/// Asserts that the peak memory is within the budget. The pages of the binary are subtracted, because a test build is
+/// large. The node's own accounting does include those pages, but responses with long lists may exceed its budget, just
+/// as queries may.
 #[track_caller]
 fn assert_peak_within(cluster: &Cluster, budget_mib: usize) {
     let peak_mib = memory_mib(cluster, "VmHWM") - memory_mib(cluster, "RssFile");
@@ -254,7 +256,7 @@ fn send_at_once(tenant: &Tenant<'_>, requests: &[String]) -> Vec<(u16, TcpStream
     streams.into_iter().map(with_status).collect()
 }
 
-/// Posts alerts whose list has about 6 MB.
+/// Posts enough alerts for the response that lists them to have about 6 MB.
 fn post_many_alerts(tenant: &Tenant<'_>) {
     for batch in 0..16 {
         let alert = |index: usize| {
@@ -385,7 +387,8 @@ fn twenty_tenants_that_store_the_most_of_everything_stay_within_the_budget() {
     for number in 0..20 {
         tenant(&cluster, &format!("greedy-{number}")).store_the_most_of_everything();
     }
-    // Every rule group is planned at its first evaluation, and every alert is flushed to its groups.
+    // Wait for evaluations, because they take further memory: each rule group is planned at its first evaluation, and
+    // each alert is added to its notification groups.
     let evaluations = || exposed_metric(cluster.http(0), "quorate_rule_evaluations_total");
     let before = evaluations();
     wait_until("an evaluation of all rules", || evaluations() > before + 10_000.0);

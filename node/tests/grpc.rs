@@ -189,7 +189,7 @@ fn the_python_example_works_beside_an_address_that_does_not_answer(cluster: &Clu
 }
 
 async fn the_rust_example_works_beside_an_address_that_is_closed(cluster: &Cluster) {
-    // The port stays ours, and refuses connections because nobody listens.
+    // Binding keeps other tests from taking the port. The port refuses connections, because nobody listens on it.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let endpoints = format!("{},{}", closed.local_addr().unwrap(), cluster.grpc(0));

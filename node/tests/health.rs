@@ -40,7 +40,7 @@ fn the_check_passes_only_while_nothing_is_wrong() {
         "{}",
         outcome.stdout
     );
-    // Without the flag, the exit status must be 0, because scripts rely on that.
+    // Without `--check`, the exit status must be 0 despite the problem, because scripts rely on that.
     nodes.run("cluster status");
     wait_until("a link that is down", || {
         metrics(&nodes).contains("quorate_link_up{from=\"1\",to=\"3\"} 0")

@@ -59,7 +59,8 @@ fn stale(timestamp: i64) -> Histogram {
     }
 }
 
-/// Returns a histogram as a reader gets it: its counts are floats, and not differences.
+/// Returns a histogram as a reader gets it: its counts are floats, and its buckets have absolute counts instead of
+/// deltas.
 fn as_read(sent: &Histogram) -> Histogram {
     let mut read = sent.clone();
     read.sum.get_or_insert_default();
@@ -88,7 +89,8 @@ fn bytes(histograms: &[Histogram]) -> Vec<Vec<u8>> {
     histograms.iter().map(|h| h.encode_to_vec()).collect()
 }
 
-/// Like `bytes`, but without the counter reset hints, which other storages compute anew.
+/// Like `bytes`, but clears the counter reset hints, which other storages compute anew. The hint that marks a gauge is
+/// kept.
 fn bytes_without_hints(histograms: &[Histogram]) -> Vec<Vec<u8>> {
     let plain = |h: &Histogram| Histogram {
         reset_hint: if h.reset_hint == 3 { 3 } else { 0 },
@@ -283,7 +285,7 @@ async fn what_a_prometheus_has_stored_of_histograms_is_imported() {
         );
     }
 
-    // In the other direction, a Prometheus that receives the export gives the same answers as Quorate.
+    // In the other direction, a Prometheus that receives Quorate's export must give the same answers as Quorate.
     let back = receiver(&dir.path().join("back"));
     let url = format!("http://{}/api/v1/write", back.address);
     let sent = run(&cluster, &["export", "--remote-write", &url]);

@@ -16,7 +16,7 @@ const LIMITS: [(&str, &str); 2] = [
     ("QUORATE_READ_MAX_SAMPLES", "300000"),
     ("QUORATE_READ_MAX_MEMORY_BYTES_PER_QUERY", "64MiB"),
 ];
-/// How much more memory the node may use than before: two queries' worth, and what the allocator keeps.
+/// How much the node's memory may grow. This allows for two queries, and for memory that the allocator keeps.
 const MEMORY_SLACK_BYTES: f64 = 256e6;
 
 /// A cluster with many series.
@@ -81,7 +81,8 @@ fn attacks() -> Vec<Attack> {
         says: "bytes",
     };
     let long_regex = format!("load{{instance=~\"{}\"}}", "a|".repeat(3 * megabyte / 2));
-    // The regex is not a plain list of alternatives, for which the limit is higher.
+    // The regex begins with `(ab)*`, so that it isn't a plain list of alternatives. Such a list would have a higher
+    // limit.
     let regex = format!("load{{instance=~\"(ab)*{}\"}}", "a|".repeat(100_000));
     // Each of these regular expressions takes megabytes when it is compiled.
     let heavy_regexes = format!("{{{}}}", "a=~\"((\\\\pL{10}){9})*\",".repeat(10_000));
@@ -166,12 +167,12 @@ fn attempt(address: &str, attack: &Attack) -> Duration {
     took
 }
 
-/// A path longer than the head of a request may be.
+/// Sends a path that is longer than the head of a request may be, and returns how long the refusal took.
 fn attempt_long_path(address: &str) -> Duration {
     let started = Instant::now();
     let mut client = TcpStream::connect(address).unwrap();
     let path = "/federate?match[]=".to_owned() + &"a".repeat(2_000_000);
-    // The node may have answered and closed before all is sent.
+    // Ignore an error, because the node may respond and close the connection before everything is sent.
     let _sent = write!(client, "GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n");
     let mut answer = [0; 12];
     client.read_exact(&mut answer).unwrap();

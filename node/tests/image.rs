@@ -92,7 +92,7 @@ fn three_containers_keep_their_samples_when_one_is_killed() {
     assert_eq!(user.trim(), "7400:7400");
 
     let nodes = [1, 2, 3].map(|id| (id.to_string(), free_address(), free_address()));
-    // A name in `peers` needs the resolver of the image's C library.
+    // Use a host name in `peers`, to check that the resolver of the image's C library works.
     let peers = nodes
         .iter()
         .map(|(id, _, grpc)| format!("{id}={}", grpc.replace("127.0.0.1", "localhost")));

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use crate::support::commands::{output, said, with_input};
 use crate::support::{Cluster, assert_contains, data, instant_value, is_missing, now_ms, quorate, say};
 
-/// Runs a command against the cluster with this on stdin.
+/// Runs a command against the cluster, with `input` on stdin.
 fn run(cluster: &Cluster, arguments: &[&str], input: &[u8]) -> Output {
     with_input(
         quorate().args(arguments).env("QUORATE_ENDPOINT", cluster.grpc(0)),
@@ -87,7 +87,7 @@ fn text_is_taken_whole_or_refused_aloud() {
     let other = succeeds(&cluster, &import, b"");
     assert_contains!(other, "has changed since the interrupted import");
     assert_eq!(count(&cluster, "today"), 101_000);
-    // The first file is complete by now, and only its missing part is sent.
+    // The import is interrupted again, and then the same file is completed. Only its missing part is sent.
     std::fs::write(&file, text("yesterday", "")).unwrap();
     fails(&cluster, &import, b"");
     std::fs::write(&file, text("yesterday", "# EOF\n")).unwrap();
@@ -167,7 +167,7 @@ fn an_export_is_what_prometheus_reads_and_comes_back_whole() {
         let output = run(cluster, &["export", "--openmetrics", "-"], b"");
         String::from_utf8(output.stdout).unwrap()
     };
-    // The series of a metric come in the order in which the shards respond.
+    // Sort the lines, because the series of a metric come in the order in which the shards respond.
     let sorted = |text: &str| {
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
         lines.sort();
@@ -187,7 +187,7 @@ fn an_export_is_what_prometheus_reads_and_comes_back_whole() {
     other.stop();
 }
 
-/// Lets Prometheus's own tool read a text.
+/// Checks that `promtool` can turn an exported text into blocks.
 fn create_blocks(text: &Path, blocks: &Path) {
     if is_missing("exports for Prometheus", &["promtool"]) {
         return;

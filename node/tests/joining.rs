@@ -52,7 +52,7 @@ impl Machine {
         fs::read_to_string(&self.server.log).unwrap()
     }
 
-    /// The log of a start that fails.
+    /// Starts the node, asserts that it fails, and returns its log.
     fn refusal(&self, token: &str) -> String {
         assert!(!self.start(token).wait(TIMEOUT).unwrap().success());
         self.log()
@@ -85,7 +85,7 @@ fn members(root: &Path, endpoint: &str) -> Vec<u64> {
     nodes.map(|node| node["id"].as_u64().unwrap()).collect()
 }
 
-/// Starts a cluster of one node that can sign, and writes a sample.
+/// Starts a cluster of one node that can sign certificates, and writes a sample.
 fn first_node(root: &Path) -> Node {
     certificates(root);
     let authority = root.join("certificates/authority");
@@ -106,8 +106,8 @@ fn a_token_admits_one_node_however_often_it_is_killed() {
 
     let second = Machine::new(root.join("second"), &first.grpc);
 
-    // The obstacle keeps the authority from recording its signature. So the token is used up, and the node is killed
-    // before it has a response.
+    // A directory in the place of this file keeps the authority from recording its signature. So the token gets used up
+    // without a certificate being issued, and the node is then killed.
     let obstacle = root.join("certificates/authority/signed.new");
     fs::create_dir(&obstacle).unwrap();
     let killed = second.start(token);
@@ -117,7 +117,7 @@ fn a_token_admits_one_node_however_often_it_is_killed() {
     let third = Machine::new(root.join("third"), &first.grpc);
     assert!(third.refusal(token).contains("node 2 has used the token already"));
 
-    // The node stops between storing its certificate and its identity.
+    // This directory makes the node fail after it has stored its certificate, but before it has stored its identity.
     let obstacle = second.dir.join("data/IDENTITY.new");
     fs::create_dir(&obstacle).unwrap();
     assert_contains!(second.refusal(token), "write IDENTITY");
@@ -192,7 +192,8 @@ fn a_token_is_sent_only_to_a_cluster_with_the_authority_that_it_names() {
     let (root, first) = (root.path(), first_node(root.path()));
     let of_another_cluster = JoinToken::random(Some(b"another ca.crt")).text();
     let log = Machine::new(root.join("second"), &first.grpc).refusal(&of_another_cluster);
-    // The node records each secret that it doesn't know.
+    // A member records each unknown token in the audit log. So the absence of a record shows that the token was never
+    // sent.
     let audit = output(&mut first.admin(root, &["audit"]));
     assert!(!audit.contains("joining the cluster"), "{audit}");
     assert_contains!(log, "the token wasn't sent");
@@ -206,7 +207,8 @@ fn a_used_token_gets_no_certificate_after_a_revocation() {
     let token = invite(&first, root);
     let second = Machine::new(root.join("second"), &first.grpc);
     let invited_s = now_ms() / 1_000;
-    // The node keeps its nonce and its key, so it can repeat its request.
+    // This directory keeps the node from storing its certificate. The node keeps its nonce and its key, so it can
+    // repeat its request.
     let obstacle = second.dir.join("certificates/tls.new");
     fs::create_dir_all(obstacle.parent().unwrap()).unwrap();
     NodeKey::open(obstacle.parent().unwrap()).unwrap();

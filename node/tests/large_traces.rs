@@ -114,7 +114,8 @@ fn an_export_has_every_span_once_and_an_import_stores_it_once() {
     let copied = spans_in(&nodes.run(&format!("traces export 1 2 3 {LARGE:x} --tenant copy")));
     assert!(copied == spans[..10_010]);
 
-    // The traces that run across the start of this range reach the limit of a search, so some may be missing.
+    // Add enough traces that run across the start of the exported range to reach the limit of a search. The export must
+    // then report that it may be incomplete.
     let across = (20_000..22_000).map(|trace| {
         json!({"traceId": format!("{trace:032x}"), "spanId": "f".repeat(16),
             "startTimeUnixNano": "10000000000", "endTimeUnixNano": "12000000000"})

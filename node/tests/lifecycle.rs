@@ -13,7 +13,7 @@ use quorate_server::server::{Core, Kind, Start, run};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::CancellationToken;
 
-/// A core that stores nothing and reports its phases.
+/// An implementation of `Core` that stores nothing, and reports each phase of the shutdown.
 struct Hollow {
     phases: UnboundedSender<&'static str>,
 }

@@ -20,7 +20,7 @@ fn set(cluster: &Cluster, arguments: &str) -> Output {
     output
 }
 
-/// Writes a series for each number. All series of one target are on one shard.
+/// Writes a series for each number, spread over `targets` targets. All series of one target are on one shard.
 fn write(
     cluster: &Cluster,
     node: usize,

@@ -40,7 +40,7 @@ fn write(nodes: &Nodes, node: u64, texts: &[&str]) {
     push(nodes, node, &json!({"streams": [stream]}).to_string());
 }
 
-/// The first alert of a pod that the receiver got.
+/// Waits for a notification about a pod, and returns its first alert.
 fn notified(hook: &Hook, pod: &str) -> Value {
     wait_for("a notification", || {
         let received = hook.received.lock().unwrap();

@@ -37,7 +37,7 @@ pub(crate) fn push(nodes: &Nodes, node: u64, body: &str) {
     });
 }
 
-/// All lines of a tenant, with all that is stored of them.
+/// Returns all lines of a tenant as `logs export` prints them, sorted.
 pub(crate) fn exported(nodes: &Nodes, tenant: &str) -> Vec<String> {
     sorted(&nodes.run(&format!("logs export {ALL} --tenant {tenant}")))
 }
@@ -48,8 +48,8 @@ fn sorted(output: &str) -> Vec<String> {
     lines
 }
 
-/// Returns the texts of all lines, read in pages. The nodes take turns to serve them, and pages end between lines of
-/// equal time.
+/// Returns the texts of all lines, read in pages. The nodes take turns to serve the pages. The page size is chosen so
+/// that pages end between lines with the same timestamp.
 fn paged(nodes: &Nodes, start_ms: i64) -> Vec<String> {
     let [start, end] = [start_ms, start_ms + 60_000].map(|ms| format!("{ms}000000"));
     let mut texts = String::new();

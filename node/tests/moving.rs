@@ -116,8 +116,8 @@ fn the_past_is_filled_in_and_what_is_refused_fails_the_import() {
     );
 }
 
-/// Sixty days, as blocks in `data`: a target that stays, and pods that are replaced daily. Each day has samples for two
-/// hours only, which keeps the export short.
+/// Writes sixty days of history as Prometheus blocks into `data`. It has one target that stays, and pods that are
+/// replaced daily. Each day has samples for two hours only, which keeps the export short.
 fn make_history(desk: &Desk, target: &str, until: i64, data: &Path) {
     let mut text = String::new();
     for step in 0..60 * 24 {
@@ -181,8 +181,8 @@ fn sixty_days_move_in_while_prometheus_writes_and_out_to_another() {
         instant_value(ours, oldest_newest).filter(|time| *time > end as f64)
     });
     // The long block duration keeps this Prometheus from compacting, because Prometheus can lose the first sample of a
-    // series that begins during a head compaction. The test of lost answers uses the default duration, with which
-    // Prometheus refuses samples that are an hour behind.
+    // series that begins during a head compaction. The test about lost responses uses the default duration instead,
+    // with which Prometheus refuses samples that are an hour behind.
     let flags = [RECEIVER, KEEPS_ALL, "--storage.tsdb.min-block-duration=100d"];
     let new = Prometheus::start(&desk.dir.path().join("new"), "", &flags);
     desk.ends_with(
@@ -275,8 +275,8 @@ fn prometheus_gets_everything_in_spite_of_lost_answers_and_a_killed_export() {
             };
             requests += 1;
             refused += usize::from(status == 400);
-            // The first request has the metadata, each hour takes three requests, and each refused request is followed
-            // by two probes.
+            // Kill the export at the 8th and at the 13th request. The first request has the metadata, each hour takes
+            // three requests, and each refused request is followed by two probes.
             if [8, 13].contains(&requests) {
                 return export.kill().ok();
             }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use crate::support::{Cluster, commands, float_series, is_missing, not_run, now_ms, quorate, store};
 
-/// Debian's packages are only for Debian's Python.
+/// The path of Debian's Python. Debian's Python packages are visible only to this interpreter.
 const PYTHON: &str = "/usr/bin/python3";
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const ROOM: &str = "a,\"b\"\n$ü$";

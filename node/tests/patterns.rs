@@ -7,7 +7,8 @@ use crate::support::{Cluster, assert_contains, data, get, now_ms, post};
 const ALL: &str = "{service_name=~\".+\"}";
 const CAUSE: &str = "the key <_> of <<_>> is revoked";
 
-/// Half an hour of requests, which reach all groups. In the last two minutes the calls to the bank fail.
+/// Writes half an hour of lines about requests, which reach all line groups. In the last two minutes, the calls to the
+/// bank fail.
 fn write_incident(cluster: &Cluster, onset_s: i64) {
     let line = |second: i64, service: &str, level: &str, text: String| {
         json!({"time": onset_s + second, "service_name": service, "level": level, "text": text}).to_string()

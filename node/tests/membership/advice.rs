@@ -6,7 +6,7 @@ use crate::support::load::Load;
 use crate::support::nodes::Nodes;
 use crate::support::{agent, assert_contains, free_address, get, wait_until};
 
-/// The JSON of a check that must fail.
+/// Runs `cluster can-stop` for these nodes, asserts that it fails, and returns its JSON.
 fn refused_stop(nodes: &Nodes, ids: &str) -> Value {
     let outcome = nodes.try_run(&format!("cluster can-stop {ids} --json"));
     assert!(!outcome.is_success, "{}", outcome.stdout);
@@ -37,7 +37,8 @@ fn a_node_can_be_stopped_only_while_the_others_have_a_quorum() {
     nodes.run("cluster can-stop 1 --wait 1m");
     load.finish();
 
-    // Node 4 has no voter, but the node that is asked can't know whether that is still true.
+    // Node 4 will have no voter. But once the majority is lost, the node that is asked can't know whether that is still
+    // true, so the check must fail.
     nodes.run("cluster set rebalance=false");
     nodes.join(4);
     nodes.run("cluster drain 4");
@@ -81,7 +82,7 @@ fn single_copies_cannot_be_stopped_and_a_blocked_removal_can_be_repeated() {
     nodes.await_voters(&[1, 2, 3]);
     nodes.run("cluster can-stop 3 --wait 1m");
 
-    // The moves of this much data outlast the test.
+    // Write enough data for the moves below to last longer than the test.
     let sample = |_| format!("m{{instance=\"{:x}\"}} 1\n", rand::random::<u128>());
     let url = format!("http://{}/api/v1/import/prometheus", nodes.http(1));
     let written = agent()

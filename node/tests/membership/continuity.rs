@@ -12,13 +12,13 @@ use crate::support::{
 };
 
 const NODES: u64 = 4;
-/// Enough instances for every shard to get some.
+/// The number of instances. It is large enough for every shard to get some.
 const INSTANCES: usize = 16;
 /// The interval is long because a scrape is missed while there is no leader. A move changes the leader twice, which
 /// takes seconds on a busy machine.
 const SCRAPE_INTERVAL_S: u64 = 6;
 const STEP_MS: i64 = 15_000;
-/// A pause that leaves the processor to the nodes.
+/// The pause after each round, which leaves the CPU to the nodes.
 const PAUSE: Duration = Duration::from_millis(200);
 const MOVES_LIMIT: Duration = Duration::from_secs(240);
 
@@ -67,7 +67,7 @@ impl Work<'_> {
             ("end", &end),
             ("step", "15"),
         ];
-        // The second result may come from the cache entirely.
+        // Query twice, because the second result may come entirely from the cache.
         for _ in 0..2 {
             let found = data(self.node(1), "/api/v1/query_range", &parameters);
             let counts = found["result"][0]["values"].as_array().unwrap();
@@ -110,7 +110,7 @@ impl Work<'_> {
         serde_json::from_value(found["result"].take()).unwrap()
     }
 
-    /// Waits for a scrape of each target after this moment.
+    /// Waits until each target has been scraped after the start of this call.
     fn await_scrapes(&self) {
         let query = format!("timestamp(answer) > {}", now_ms() / 1_000);
         wait_until("a scrape of each target", || {

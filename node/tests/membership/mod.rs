@@ -99,7 +99,7 @@ fn a_node_joins_one_leaves_and_one_that_dies_is_replaced() {
 fn one_node_grows_to_three_and_shrinks_again() {
     let mut nodes = Nodes::bootstrap(1);
     let load = Load::start(nodes.endpoints());
-    // The factor is a target, which is reached once there are enough nodes.
+    // The replication factor is only a goal. It can be set now, and is reached once there are enough nodes.
     let wished = nodes.try_run("cluster set replication_factor=3");
     assert!(
         wished.is_success && wished.stderr.contains("Blocked"),

@@ -8,7 +8,8 @@ use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, exposed_metric, float_series, get, now_ms, remote_write, wait_until};
 
 const SERIES: u64 = 40;
-/// With noise as values, each shard gets a file of several blocks.
+/// The number of samples in each series. The values compress badly, so each shard gets a file of several RocksDB
+/// blocks.
 const SAMPLES: i64 = 2_000;
 /// A RocksDB property that only the files written by shards have. The log's files lack it.
 const INGESTED: &[u8] = b"external_sst_file";
@@ -28,7 +29,7 @@ fn fill(nodes: &Nodes, end_ms: i64) {
             )
         });
         let all: Vec<_> = all.collect();
-        // A sender retries a write that fails during a change of leaders.
+        // Retry, as a real sender would, because a write can fail while leaders change.
         wait_until("a write", || remote_write(nodes.http(1), all.clone()).0 == 204);
     };
     write(0..SAMPLES - ENTRIES);
@@ -42,8 +43,8 @@ fn read(nodes: &Nodes, id: u64, end_ms: i64) -> (u16, String) {
     get(nodes.http(id), "/api/v1/query", &query)
 }
 
-/// Stops a node, flips a bit at `tenths` tenths of the length of each file of samples, and starts the node. Returns
-/// those files.
+/// Stops a node, flips one bit in each of its files of samples, and starts the node. The bit is at `tenths` / 10 of the
+/// file's length. Returns those files.
 fn rot(nodes: &mut Nodes, id: u64, tenths: usize) -> Vec<PathBuf> {
     nodes.stop(id);
     let mut rotten = Vec::new();
@@ -95,11 +96,11 @@ fn rotten_leaders_and_followers_are_repaired_from_the_intact_replica() {
         SERIES,
         "{expected:?}"
     );
-    // Node 3 flushes and purges its log.
+    // Restart node 3, so that it flushes and purges its log.
     nodes.stop(3);
     nodes.restart(3);
 
-    // Two replicas of each shard rot in different places. Each node is the preferred leader of a shard.
+    // Damage two replicas of each shard, in different places. Each of the two nodes is the preferred leader of a shard.
     let mut rotten = rot(&mut nodes, 1, 5);
     rotten.extend(rot(&mut nodes, 2, 7));
     wait_until("leaders on the rotten nodes", || {
@@ -115,8 +116,8 @@ fn rotten_leaders_and_followers_are_repaired_from_the_intact_replica() {
     assert_eq!(found, [4.0, 4.0, 0.0]);
     assert_contains!(nodes.run("audit --json"), "start a scrub");
 
-    // No command is needed if a node finds the damage by itself. The damage is in each file's first block, which even
-    // searches for the rows of other replicas read.
+    // No command is needed if a node finds the damage by itself. The damage is in each file's first RocksDB block,
+    // which is read even when the node looks up the rows of other replicas.
     let rotten = rot(&mut nodes, 3, 0);
     wait_until("a reader that meets the damage", || {
         read(&nodes, 3, end_ms - 1_000);

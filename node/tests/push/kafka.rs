@@ -36,8 +36,8 @@ fn limit_rate(cluster: &Cluster, node: usize, samples: u32) {
     });
 }
 
-/// Sends a sample of value 1, or a delta of 1, to every partition at each of these times. Influx's lines have no time
-/// of their own.
+/// Sends a sample of value 1, or a delta of 1, to every partition at each of these times, and one unreadable message.
+/// The Influx lines have no timestamp, so they get the time of their message.
 fn send(brokers: &mut Script, times_ms: Range<i64>) {
     let mut send = |topic, partition, message: &dyn Fn(i64) -> Vec<u8>| {
         let mut messages: Vec<_> = times_ms.clone().map(|ms| (ms, message(ms))).collect();

@@ -34,7 +34,7 @@ pub(super) struct Broker {
     /// The index of the leader, as this broker knows it.
     pub leader: usize,
     pub epoch: i32,
-    /// The epoch in the broker's metadata, if that is behind.
+    /// If set, the broker's metadata reports this outdated epoch instead of `epoch`.
     pub reported_epoch: Option<i32>,
     pub topic_id: u8,
     /// The epoch, time and value of each message.
@@ -260,7 +260,7 @@ impl Brokers {
     }
 }
 
-/// Writes a list of one topic, up to the fields of its one partition.
+/// Writes the start of a list with one topic that has one partition. The caller writes the partition's fields.
 fn put_topic(out: &mut Vec<u8>) {
     out.put_i32(1);
     out.put_i16(TOPIC.len() as i16);

@@ -7,7 +7,7 @@ use super::value;
 use crate::support::nodes::Nodes;
 use crate::support::{Cluster, assert_contains, get, own_metric, wait_for, wait_until};
 
-/// One node that knows only the first broker, and begins at the log's end.
+/// Starts one node, which knows only the first broker and begins to read at the end of the partition.
 fn start(dir: &Path, brokers: &Brokers) -> Cluster {
     let settings = [
         ("QUORATE_KAFKA_BROKERS", &*brokers.address(0)),
@@ -38,7 +38,7 @@ fn start_reading(dir: &Path, brokers: &Brokers) -> Cluster {
     cluster
 }
 
-/// The messages that were consumed, the truncations and the other resets.
+/// Returns the numbers of consumed messages, of truncations, and of other resets of the offset.
 fn counters(cluster: &Cluster) -> [f64; 3] {
     ["messages", "log_truncations", "offset_resets"]
         .map(|name| own_metric(cluster.http(0), &format!("quorate_kafka_{name}_total")))
@@ -103,7 +103,8 @@ fn a_tail_that_was_replaced_during_a_restart_is_read() {
     }
 }
 
-/// The offset has no epoch, like an offset that release 0.6.0 stored. So nothing says where the logs diverge.
+/// The stored offset has no epoch, like an offset that release 0.6.0 stored. So the node can't find out where the logs
+/// diverge.
 #[test]
 #[ignore = "long: make test-long"]
 fn an_offset_without_an_epoch_skips_nothing_of_a_shorter_log() {
@@ -131,7 +132,8 @@ fn a_reader_that_is_fenced_goes_on_although_the_metadata_is_behind() {
     }
     await_offset(&cluster, 33);
     assert_eq!(counters(&cluster), [14.0, 1.0, 0.0]);
-    // The stored epoch is now higher than that of the metadata, but the topic is the same.
+    // The stored epoch is now higher than the epoch in the metadata. After a restart, the node must not mistake that
+    // for a recreated topic.
     cluster.stop();
     brokers.get(0).append("third", 0..2);
     let cluster = start(dir.path(), &brokers);
@@ -183,7 +185,8 @@ fn a_node_that_cannot_reach_kafka_gives_its_partition_up() {
     brokers.get(reader as usize).is_down = true;
     nodes.stop(reader);
     nodes.restart(reader);
-    // If leadership were going to return to the restarted node, it would do so within this number of messages.
+    // Check that the other nodes keep reading. If the leadership were going to return to the restarted node, it would
+    // do so within these messages.
     let others = Vec::from_iter((1..=3).filter(|id| *id != reader));
     for n in 1..5 {
         brokers.get(0).append("first", n..n + 1);
@@ -201,7 +204,8 @@ fn await_failing_source(cluster: &Cluster, is_failing: bool) {
     });
 }
 
-/// The node never learns of a partition, so no fetch is refused.
+/// The node never learns of a partition, so it makes no fetch that could be refused. The failure must be noticed
+/// anyway.
 #[test]
 fn a_topic_that_may_not_be_described_counts_as_a_failing_source() {
     let dir = tempfile::tempdir().unwrap();

@@ -119,7 +119,7 @@ const TEXTS: [[&str; 5]; 14] = [
     ],
 ];
 
-/// Any message whose only field is a list of messages, such as a request of OpenTelemetry.
+/// A protobuf message whose only field is a list of messages, such as an OpenTelemetry request.
 #[derive(Clone, PartialEq, prost::Message)]
 struct List {
     #[prost(bytes = "vec", repeated, tag = "1")]
@@ -132,7 +132,7 @@ fn field(tag: u32, bytes: &[u8]) -> Vec<u8> {
     out
 }
 
-/// As many items as fit into a request. Each is made of a label's value and a time in seconds.
+/// Returns as many items as fit into a request. `item` builds one from a label's value and a time in seconds.
 fn filled(item: impl Fn(&str, i64) -> Vec<u8>) -> Vec<Vec<u8>> {
     let first_s = now_ms() / 1_000 - 3_000;
     let pad = "x".repeat(4_000);
@@ -174,7 +174,8 @@ fn resource(name: &str, is_delta: bool, pad: &str, seconds: i64) -> Vec<u8> {
     field(2, &field(2, &metric.concat()))
 }
 
-/// Three nodes, so that most parts are forwarded. A part that came out of order would be refused.
+/// Starts three nodes, so that most parts are forwarded. Out-of-order samples are refused, so a part that arrived out
+/// of order would be noticed.
 fn start(dir: &tempfile::TempDir) -> Cluster {
     let settings = [
         ("QUORATE_LIMITS_OOO_WINDOW", "0s"),
@@ -204,7 +205,7 @@ fn post(address: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Opt
     written.to_str().unwrap().parse().ok()
 }
 
-/// The sum of a function over the series whose names have `name` in them.
+/// Applies a range function to each series whose name contains `name`, and returns the sum.
 fn total(cluster: &Cluster, function: &str, name: &str) -> usize {
     let query = format!(r#"sum({function}({{__name__=~".*{name}.*"}}[1h]))"#);
     instant_value(cluster.http(0), &query).unwrap_or_default() as usize
