@@ -34,14 +34,14 @@ fn file(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 
-/// A cluster with every port on.
+/// Starts a cluster that listens on the ports of all socket protocols.
 fn start(dir: &Path, nodes: usize) -> Cluster {
     let keys = SOCKETS.map(|name| format!("QUORATE_SOCKETS_{}_LISTEN", name.to_uppercase()));
     let mut settings = vec![
         ("QUORATE_SOCKETS_STATSD_FLUSH_INTERVAL", "1s"),
         ("QUORATE_SOCKETS_ZABBIX_INTERVAL", "1s"),
-        // The node holds a request of collectd for this long. The timeout is generous, because elections are slow on a
-        // busy machine.
+        // The node retries the write of a request from collectd for this long. The timeout is generous, because
+        // elections are slow on a busy machine.
         ("QUORATE_WRITE_REQUEST_TIMEOUT", "25s"),
     ];
     settings.extend(keys.iter().map(|key| (key.as_str(), "127.0.0.1:0")));
@@ -135,7 +135,7 @@ fn nothing_is_lost_or_counted_twice_when_a_node_is_killed() {
     let mut said = BufReader::new(senders.stdout.take().unwrap()).lines();
     said.next();
     cluster.kill(0);
-    // `wait` closes the senders' input.
+    // `wait` closes the senders' input, which makes them finish.
     assert!(senders.wait().unwrap().success());
     let rounds: BTreeMap<String, f64> = serde_json::from_str(&said.next().unwrap().unwrap()).unwrap();
     for node in [1, 2] {
@@ -284,7 +284,7 @@ fn collectd_and_the_agent_of_zabbix_go_on_when_a_node_is_killed() {
     for query in queries {
         value(cluster.http(2), &format!("timestamp({query})"), until_s + 1.0);
     }
-    // collectd has written what it read to files too, one for each day.
+    // collectd has also written its readings to files, one for each day. Compare the stored samples with these files.
     let files = std::fs::read_dir(dir.path().join("h/memory"))
         .unwrap()
         .map(|entry| entry.unwrap().path());
@@ -295,7 +295,8 @@ fn collectd_and_the_agent_of_zabbix_go_on_when_a_node_is_killed() {
         .filter_map(|row| row.split_once(','))
         .filter(|(time, _)| time.parse().is_ok_and(|s: f64| s <= until_s))
         .collect();
-    // On a busy machine collectd can read twice within a millisecond. The first value at a timestamp is stored.
+    // On a busy machine, collectd can read twice within a millisecond. Only the first value at a timestamp is stored,
+    // so drop the others.
     read.dedup_by_key(|(time, _)| *time);
     let sum: f64 = read.iter().map(|(_, bytes)| bytes.parse::<f64>().unwrap()).sum();
     for series in &by_http {
@@ -321,7 +322,7 @@ fn the_examples_run() {
         return;
     };
     let cluster = Cluster::temporary(1, &[]);
-    // Node.js looks for packages beside the script.
+    // Copy the script to the installed packages, because Node.js looks for packages beside the script.
     std::fs::copy(project.join("main.mjs"), javascript.join("main.mjs")).unwrap();
     for (job, program, script) in [
         ("python-shop", "python3", file("../examples/python/main.py")),

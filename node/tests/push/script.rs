@@ -1,4 +1,4 @@
-//! A Python program that does what a test commands, and the cluster that it talks to.
+//! A Python program that executes the commands of a test, and helpers for the cluster that it talks to.
 
 use std::io::{BufRead as _, BufReader, Lines, Write as _};
 use std::path::Path;
@@ -17,7 +17,8 @@ pub(crate) struct Script {
 }
 
 impl Script {
-    /// Starts the program, and also returns the first line that it prints.
+    /// Starts the program, and also returns the first line that it prints. Returns `None` if its packages can't be
+    /// installed.
     pub(crate) fn start(name: &str, arguments: &[&str]) -> Option<(Script, String)> {
         let mut child = Command::new("python3")
             .arg(file("tests/push").join(name))

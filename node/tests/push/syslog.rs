@@ -81,7 +81,8 @@ fn messages_come_by_udp_tcp_and_tls_and_outlive_a_shutdown() {
     send_encrypted(dir, &tls, None, "anonymous");
     assert_eq!(found(&node, r#"{host="web"}"#, 1), "anonymous\n");
 
-    // The node has read the second message, and waits for its end.
+    // The second message has no end yet when the node is restarted. The node has read its beginning, and must store
+    // that as it stops.
     let mut open = TcpStream::connect(&plain).unwrap();
     open.write_all(b"<14>last: whole\n<14>last: begun").unwrap();
     found(&node, r#"{app="last"}"#, 1);

@@ -29,7 +29,7 @@ use crate::support::say;
 /// of CPU time. With this number of sequences, each event happens at least three times in the model.
 const REAL_SEQUENCES: u64 = 40;
 
-/// Plays the seeds below `count`, on `threads` threads. Returns how often each event has happened.
+/// Plays the sequences of the seeds below `count`, on `threads` threads. Returns how often each event has happened.
 fn play<S: Site>(count: u64, threads: usize, site: fn(&Sequence) -> S) -> Counts {
     let only = std::env::var("QUORATE_TEST_SEED").map(|seed| seed.parse().unwrap());
     let seeds = only.map_or(0..count, |seed| seed..seed + 1);

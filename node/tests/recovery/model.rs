@@ -1,6 +1,6 @@
-//! A site without processes. The product's own code decides which node bootstraps, joins or yields to another cluster,
-//! which certificates open a directory, and what retention and thinning remove. Raft, the placement and `cluster
-//! recover` are modelled.
+//! A `Site` that is simulated without processes. The product's own code decides which node bootstraps, joins or yields
+//! to another cluster, which certificates open a directory, and what retention and thinning remove. Raft, the placement
+//! and `cluster recover` are modelled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ const GROUPS: [Series; 3] = [0, Series::MAX / 3, Series::MAX / 3 * 2];
 
 #[derive(Default)]
 struct Directory {
-    /// The directory's cluster, and its replica of the meta group.
+    /// The index of the cluster that the directory belongs to, and the id of its replica of the meta group.
     identity: Option<(usize, ReplicaId)>,
     is_replaced: bool,
     has_yielded: bool,
@@ -41,7 +41,7 @@ struct Process {
     disk: Disk,
     keys: Keys,
     nonce: u64,
-    /// The id of the member whose claim on this node the node has accepted, if any.
+    /// The id of the member that has claimed this node for its cluster, if the node has accepted such a claim.
     accepted: Option<u64>,
 }
 
@@ -151,7 +151,7 @@ impl Model {
         voting.map(|(_, series)| *series).collect()
     }
 
-    /// What a group has committed; `None` if it has no quorum.
+    /// Returns the series that a group has committed, or `None` if it has no quorum.
     fn committed(&self, cluster: usize, group: GroupId) -> Option<Series> {
         let voters = &self.clusters[cluster].voters[&group];
         let held = self.held(cluster, group, voters);
@@ -163,7 +163,7 @@ impl Model {
         groups.try_fold(0, |all, group| Some(all | self.committed(cluster, *group)?))
     }
 
-    /// The running members of other clusters that look for `node`, with those clusters.
+    /// Returns the running nodes of other clusters whose member list includes `node`, each with its cluster.
     fn claims(&self, node: u64) -> impl Iterator<Item = (u64, &Agreed)> {
         self.processes.keys().filter_map(move |&member| {
             let other = self
@@ -178,7 +178,8 @@ impl Model {
         })
     }
 
-    /// The cluster of a node that takes requests.
+    /// Returns the cluster of a node, or `None` if the node takes no requests because it belongs to no cluster or
+    /// yields to another cluster.
     fn serving(&self, node: u64) -> Option<usize> {
         let cluster = self.cluster_of(node)?;
         let own = &self.clusters[cluster].instance;
@@ -189,7 +190,7 @@ impl Model {
         (!yields).then_some(cluster)
     }
 
-    /// Makes a cluster of these running nodes, which begins with `series`.
+    /// Creates a cluster from these running nodes. It holds `series` from the start.
     fn create_cluster(
         &mut self,
         instance: ClusterInstance,
@@ -311,7 +312,7 @@ impl Model {
         }
     }
 
-    /// The next step of a node that belongs to no cluster. Returns whether it has changed anything.
+    /// Takes the next step for a node that belongs to no cluster. Returns whether the step has changed anything.
     fn form(&mut self, node: u64) -> bool {
         let keys = self.processes[&node].keys.clone();
         match self.situation(node).decide() {
@@ -396,7 +397,8 @@ impl Model {
         true
     }
 
-    /// Notices directories that were replaced, and lets nodes without a cluster take their steps.
+    /// Marks the directories whose replica of the meta group has been replaced, and lets each node without a cluster
+    /// take its next step. Returns whether anything has changed.
     fn admit(&mut self) -> bool {
         let mut has_changed = false;
         for node in Vec::from_iter(self.processes.keys().copied()) {

@@ -56,7 +56,7 @@ pub(super) struct Operator<'a, S> {
     accidents: BTreeMap<ClusterInstance, i64>,
     hour: i64,
     intended: BTreeSet<ClusterInstance>,
-    /// What each cluster has acknowledged or shown.
+    /// The series that each cluster has acknowledged, or has returned to a query.
     stored: BTreeMap<ClusterInstance, Series>,
     backed_up: Series,
     /// The series that have been acknowledged, and that can't have been lost with a disk.
@@ -144,7 +144,7 @@ impl<'a, S: Site> Operator<'a, S> {
         }
     }
 
-    /// Makes a cluster on new disks. The former ones are kept.
+    /// Creates a cluster on new disks. The former disks are kept.
     fn deploy(&mut self, initial_members: u64, restore: Option<String>, forgotten: Option<u64>) {
         let all = Vec::from_iter(1..=self.sequence.nodes);
         for &node in &all {
@@ -226,7 +226,8 @@ impl<'a, S: Site> Operator<'a, S> {
             Step::TakeOver => self.back_up(true),
             Step::BackUp => self.back_up(false),
             Step::Thin(hours) => {
-                // The operator corrects a wrong clock within a day.
+                // While the clock is wrong, only one hour passes, because the operator is assumed to correct it within
+                // a day.
                 let hours = if self.clock_error_years == 0 { *hours } else { 1 };
                 self.back_up(false);
                 self.note_accidents();
@@ -381,7 +382,7 @@ impl<'a, S: Site> Operator<'a, S> {
         }
     }
 
-    /// The node's directory that the current cluster has used last.
+    /// Returns the directory of a node that the current cluster has used most recently.
     fn newest_disk(&self, node: u64) -> Option<Disk> {
         let own = (0..self.disks.len()).filter(|disk| self.disks[*disk] == Some(node));
         let bound = own.filter_map(|disk| Some((self.site.identity(disk)?, disk)));

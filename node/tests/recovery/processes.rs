@@ -1,4 +1,4 @@
-//! A site of real processes with certificates. A disk is mounted by a symbolic link.
+//! A `Site` that runs real processes with certificates. A disk is mounted by a symbolic link.
 
 use std::fs;
 use std::path::PathBuf;
@@ -24,7 +24,7 @@ pub(super) struct Processes {
     dir: TempDir,
     count: u64,
     replication_factor: u32,
-    /// How many CAs there have been.
+    /// The number of CAs that were created so far.
     cas: u32,
 }
 
@@ -178,7 +178,7 @@ impl Site for Processes {
     }
 
     fn identity(&self, disk: Disk) -> Option<(ClusterInstance, u64)> {
-        // A running node may have written only one of the two files so far.
+        // Retry, because a running node may have written only one of the identity's two files so far.
         let identity = wait_for("a readable identity", || Identity::read(&self.disk(disk), 0).ok())?;
         Some((identity.member_of(), identity.meta_replica?))
     }
@@ -273,7 +273,7 @@ impl Site for Processes {
     fn export_disk(&mut self, node: u64, disk: Disk) -> Series {
         self.mount(node, disk);
         self.nodes.certificates = None;
-        // A failure is ignored, because the command fails if the directory has never been refused.
+        // A failure is ignored, because the command fails if no start with this directory has ever been refused.
         self.nodes
             .try_run(&format!("accept-rollback {}", self.disk(disk).display()));
         self.nodes.start(
@@ -285,8 +285,8 @@ impl Site for Processes {
         let has_recovered = self.try_recover(node, &others, " --yes --no-backup");
         let is_ready = self.becomes_ready(node);
         let mut series = 0;
-        // The recovery does nothing in two cases. A directory that was never filled has no data to query. The node of a
-        // sole survivor becomes ready by itself, and can be queried.
+        // The recovery does nothing in two cases. If the directory was never filled, there is no data to query. If the
+        // node was the sole survivor of an earlier recovery, it becomes ready by itself and can be queried.
         if has_recovered || is_ready {
             series = wait_for("the series of a disk", || self.query(node));
         }

@@ -1,4 +1,4 @@
-//! The machines, disks and store on which an operator works.
+//! A *site* is the machines, disks and store on which an operator works.
 
 use quorate_cluster::ClusterInstance;
 
@@ -19,7 +19,7 @@ pub(super) struct Keys {
 }
 
 pub(super) trait Site {
-    /// Starts a node that doesn't run, with the present clock and certificates.
+    /// Starts a node that isn't running, with the current clock and certificates.
     fn start(&mut self, node: u64, disk: Disk, keys: &Keys);
     /// Kills a node if it runs.
     fn stop(&mut self, node: u64);
@@ -29,9 +29,9 @@ pub(super) trait Site {
     fn settle(&mut self);
     /// Waits for a condition, and panics if it doesn't come true.
     fn await_that(&mut self, what: &str, holds: impl FnMut(&mut Self) -> bool);
-    /// The instance of a cluster that a disk belongs to, and its replica of the meta group.
+    /// Returns the cluster instance that a disk belongs to, and the id of the disk's replica of the meta group.
     fn identity(&self, disk: Disk) -> Option<(ClusterInstance, u64)>;
-    /// Deletes the file `YIELDED`, if a disk has it.
+    /// Deletes the file `YIELDED` if a disk has it, so that the disk's cluster no longer yields to another cluster.
     fn keep_cluster(&mut self, disk: Disk);
     /// Writes series through a node, and returns whether the write was acknowledged.
     fn write(&mut self, node: u64, series: Series) -> bool;
@@ -44,10 +44,11 @@ pub(super) trait Site {
     /// The backups that aren't thinned, the oldest first.
     fn backups(&mut self) -> Vec<String>;
     fn pass_hours(&mut self, hours: i64);
-    /// Issues all certificates by a new CA, for this cluster or for a new one.
+    /// Issues all certificates from a new CA. They are for the cluster `cluster_id`, or for a new cluster if that is
+    /// `None`.
     fn renew_ca(&mut self, cluster_id: Option<&str>);
     fn set_clock(&mut self, error_years: i64);
     fn export_backup(&mut self, backup: &str) -> Series;
-    /// Reads a directory as `recover.md` says, while no other node runs.
+    /// Reads the series of a directory by following `recover.md`, while no other node runs.
     fn export_disk(&mut self, node: u64, disk: Disk) -> Series;
 }

@@ -6,7 +6,7 @@ use crate::backup::{samples, write};
 use crate::support::nodes::Nodes;
 use crate::support::{assert_contains, get, wait_for};
 
-/// Restarts nodes with their other directory, which is empty at first.
+/// Restarts nodes, and swaps the data directory of each with a second directory, which is empty at first.
 fn swap_disks(nodes: &mut Nodes, ids: &[u64]) {
     for &id in ids {
         if nodes.is_running(id) {
@@ -24,7 +24,7 @@ fn swap_disks(nodes: &mut Nodes, ids: &[u64]) {
     }
 }
 
-/// Waits until a node isn't ready for this reason, and returns all that it says.
+/// Waits until a node reports this reason for not being ready, and returns its whole message.
 fn await_reason(nodes: &Nodes, id: u64, reason: &str) -> String {
     wait_for(reason, || {
         Some(nodes.readiness(id)?.1).filter(|said| said.contains(reason))

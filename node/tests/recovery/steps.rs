@@ -1,4 +1,4 @@
-//! Generates from a seed the steps of an operator, and the accidents that happen to a cluster.
+//! Uses a seed to generate the steps of an operator, and the accidents that happen to a cluster.
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
