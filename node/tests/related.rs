@@ -77,7 +77,7 @@ fn a_series_leads_to_the_lines_and_spans_of_its_instance_or_its_host() {
 
     let of_host = related(&[("series", r#"{job="postgres", instance="10.0.0.2:9187"}"#)]);
     assert_eq!(of_host["spans"], r#"resource.host.name="web-2.example.com""#);
-    // The instances whose lines belong to a series.
+    // Returns the instance ids of the lines that are related to a series.
     let instances_of = |series: &str| -> Vec<Value> {
         let found = related(&[("series", series)]);
         assert_eq!(found.get("warnings"), None, "{series}");

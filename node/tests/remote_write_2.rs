@@ -25,7 +25,8 @@ pub(crate) struct Series {
     pub(crate) labels_refs: Vec<u32>,
     #[prost(message, repeated, tag = "2")]
     pub(crate) samples: Vec<Sample>,
-    // This has the same field numbers as our own message.
+    // `Histogram` is Quorate's own message, which can be used here because it has the same field numbers as
+    // Prometheus's.
     #[prost(message, repeated, tag = "3")]
     pub(crate) histograms: Vec<Histogram>,
     #[prost(message, repeated, tag = "4")]
@@ -231,7 +232,7 @@ fn what_is_refused_costs_nothing_else() {
     let names = data(cluster.http(0), "/api/v1/label/__name__/values", &[]);
     assert_eq!(names, json!(["nobody_total", "size_bytes", "took_seconds_count"]));
 
-    // A request that can't be read at all.
+    // A request with too many series is refused as a whole.
     let body = Request {
         symbols: vec![],
         timeseries: vec![Series::default(); (1 << 20) + 1],

@@ -34,7 +34,8 @@ pub(crate) fn send(
     })
 }
 
-/// Creates, changes and deletes an object, each on a different node. `body(n)` returns version `n` of the object.
+/// Checks that conditional requests succeed only with the object's latest revision. The requests create, change and
+/// delete the object through different nodes. `body(n)` returns version `n` of the object.
 fn follows_its_revision(nodes: &Nodes, post_path: &str, path: &str, body: impl Fn(u32) -> String) {
     let [post, get, delete] = [("POST", post_path), ("GET", path), ("DELETE", path)]
         .map(|(method, path)| format!("{method} {path}"));

@@ -8,7 +8,7 @@ use crate::support::{data, exposed_metric, float_series, now_ms, store, wait_for
 
 const NODES: u64 = 4;
 const HOSTS: i64 = 12;
-/// More rules than one batch holds.
+/// The number of rules, which is more than one batch can hold.
 const RULES: usize = 66;
 const QUERIES: [&str; 11] = [
     "work",

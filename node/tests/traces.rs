@@ -494,7 +494,8 @@ fn the_oldest_spans_go_when_their_disk_space_or_their_retention_ends() {
     assert_eq!(spans_of(&nodes, 1, next).len(), 3);
 }
 
-/// Release 0.6.0 doesn't know the methods for these settings, so a server without any methods stands in for it.
+/// Release 0.6.0 doesn't have the gRPC methods for the settings of span metrics, so a gRPC server without any methods
+/// stands in for that release.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_settings_of_span_metrics_need_a_newer_node() {
     let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();

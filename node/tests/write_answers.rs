@@ -199,7 +199,8 @@ fn a_rate_used_up_is_503_over_http_and_unavailable_over_grpc_with_the_real_wait(
         timestamp: first_ms + at,
         ..Histogram::default()
     };
-    // The burst is ten seconds' worth, which is 100 samples. After 130 samples, the sender has to wait for the excess.
+    // The rate limit allows a burst of ten seconds' worth, which is 100 samples. A write of 130 samples is accepted,
+    // but the sender then has to wait until the rate has covered the 30 extra samples.
     let histograms = series(&[("__name__", "h")], vec![], (0..130).map(histogram).collect());
     for (tenant, many) in [("floats", samples("f", 130)), ("histograms", histograms)] {
         let send = |timeseries| {
@@ -291,7 +292,8 @@ async fn a_stream_of_writes_hears_that_its_node_stops() {
     stopped.await.unwrap();
 }
 
-/// The entry that first sets a shard's retention must not advance the retention watermark by the default of 15 days.
+/// Checks that a shard doesn't advance its retention watermark with the default retention of 15 days when it applies
+/// the entry that first sets its configured retention.
 #[test]
 fn a_new_cluster_takes_samples_as_old_as_its_retention() {
     let cluster = Cluster::temporary(1, &[("QUORATE_LIMITS_RETENTION", "45d")]);

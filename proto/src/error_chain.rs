@@ -1,10 +1,11 @@
-//! The text of an error and its causes, for a status, a log or a terminal.
+//! Formats an error and its causes, for a gRPC status, a log or a terminal.
 
 use std::error::Error;
 
-/// The text of `error`, followed by each of its causes once. Pass an error of anyhow as `error.as_ref()`.
+/// Returns the text of `error`, followed by each of its causes once. Pass an `anyhow::Error` as `error.as_ref()`.
 ///
-/// Many errors have their cause both in their message and as their source, which anyhow's `{:#}` prints twice.
+/// Many errors have their cause both in their message and as their source, so anyhow's `{:#}` would print the cause
+/// twice.
 pub fn with_causes(error: &(dyn Error + 'static)) -> String {
     append_causes(error.to_string(), error)
 }

@@ -49,20 +49,21 @@ macro_rules! error_codes {
 
 // Senders of remote write drop a batch on every 4xx. That includes 429, unless they are configured otherwise
 // (Prometheus: `retry_on_http_429`, off by default). So any error that a retry may resolve is a 503, even if the client
-// was slow or sent too much. A 500 is avoided, because clients differ in how they treat it. On gRPC such an error is
-// `Unavailable`, which is the code that retry policies name. Only an expired deadline has a different gRPC code.
+// was slow or sent too much. A 500 is avoided, because clients differ in how they treat it. On gRPC a retryable error
+// is `Unavailable`, which is the code that retry policies usually list. The only exception is an expired deadline,
+// which is `DeadlineExceeded`.
 error_codes! {
     /// The request can't be understood: body, parameter or expression.
     BadData, "bad_data", InvalidArgument, 400, "bad_data", false;
     /// Some samples were refused permanently. The rest are stored.
     Rejected, "rejected", InvalidArgument, 400, "bad_data", false;
-    /// The media type or encoding is not one we take.
+    /// The media type or the encoding is not supported.
     UnsupportedMedia, "unsupported_media", InvalidArgument, 415, "bad_data", false;
     /// The request is larger than a limit.
     TooLarge, "too_large", InvalidArgument, 413, "bad_data", false;
     /// The request did not arrive whole: it came too slowly, or broke off.
     RequestTimeout, "request_timeout", Unavailable, 503, "timeout", true;
-    /// A tenant's configured rate is used up for the moment.
+    /// The tenant has exceeded its configured rate limit.
     RateLimited, "rate_limited", Unavailable, 503, "unavailable", true;
     /// No object with the requested name exists.
     NotFound, "not_found", NotFound, 404, "not_found", false;
@@ -86,7 +87,7 @@ error_codes! {
     NoQuorum, "no_quorum", Unavailable, 503, "unavailable", true;
     /// No replica is fresh enough for the read's staleness bound.
     TooStale, "too_stale", Unavailable, 503, "unavailable", true;
-    /// A bound on bytes in flight, queues or memory is reached.
+    /// A limit on bytes in flight, on the length of a queue or on memory has been reached.
     Overloaded, "overloaded", Unavailable, 503, "unavailable", true;
     /// The leader's clock is too far from its peers'.
     ClockSkew, "clock_skew", Unavailable, 503, "unavailable", true;
@@ -110,7 +111,7 @@ error_codes! {
     Unauthenticated, "unauthenticated", Unauthenticated, 401, "unauthorized", false;
     /// The credential doesn't allow this.
     Forbidden, "forbidden", PermissionDenied, 403, "forbidden", false;
-    /// The credential of a sender of samples is not valid yet, or no longer valid.
+    /// A sender of samples has presented a credential that is not valid yet, or no longer valid.
     CredentialRefused, "credential_refused", Unavailable, 503, "unauthorized", true;
     /// A caller that claims to be a node hasn't proved its identity.
     UnknownCaller, "unknown_caller", Unavailable, 503, "unavailable", true;
@@ -132,8 +133,8 @@ mod tests {
         }
     }
 
-    /// Whether a write that fails with a code has samples left to store. This decides how its sender must treat the
-    /// response.
+    /// What remains to be stored after a write has failed with a given code. This decides whether the sender must retry
+    /// the write or drop it.
     #[derive(Debug, PartialEq)]
     enum Left {
         /// Samples that can still be stored: the sender has to keep and resend them.

@@ -1,8 +1,10 @@
-//! Serializes the fields whose type in prost differs from their type in JSON. `build.rs` assigns these functions.
+//! Serializes the fields whose type in prost differs from their type in JSON. `build.rs` attaches these functions to
+//! the fields.
 
 use serde::{Serialize, Serializer};
 
-/// Writes the number of an enum as its name.
+/// Serializes an enum, which prost stores as a number, as the name of its variant. An unknown number gives the default
+/// variant.
 pub(crate) fn by_name<E, S>(number: &i32, serializer: S) -> Result<S::Ok, S::Error>
 where
     E: TryFrom<i32> + Default + Serialize,

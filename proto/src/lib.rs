@@ -52,14 +52,14 @@ pub const NODE_ID_HEADER: &str = "quorate-node-id";
 pub const FORMAT_LEVEL_HEADER: &str = "quorate-format-level";
 /// Metadata key by which a process proves its node identity to its peers. The value has 32 hexadecimal digits.
 pub const PASS_HEADER: &str = "quorate-pass";
-/// Metadata key on a refused node-to-node call: the caller was removed from the cluster.
+/// Metadata key in the refusal of a node-to-node call. Its presence means that the caller was removed from the cluster.
 pub const REMOVED_HEADER: &str = "quorate-removed";
 /// Metadata key with the [`ErrorCode`] name on a failed call.
 pub const ERROR_CODE_HEADER: &str = "quorate-error";
-/// Metadata key with the milliseconds to wait before a retry on a failed call.
+/// Metadata key of a failed call. Its value is the number of milliseconds to wait before a retry.
 pub const RETRY_AFTER_MS_HEADER: &str = "quorate-retry-after-ms";
 
-/// The weight of a source (Kafka or a discovery provider) in a node's count of failing sources, if the node has read
-/// nothing from that source. A provider whose targets are merely stale has the weight 1, because old targets are better
-/// than none.
+/// How much a source (Kafka or a discovery provider) adds to a node's count of failing sources, if the node has read
+/// nothing from that source. A failing provider whose targets are merely stale adds only 1, because old targets are
+/// better than none.
 pub const UNREAD_SOURCE_WEIGHT: u32 = 1_000;

@@ -6,7 +6,7 @@ use clap::{Arg, Command};
 
 use super::generated::{NOTICE, check, prose, row, table_head};
 
-/// A flag that at least this number of commands have in the same form is described only once.
+/// A flag is described only once if at least this number of commands have it in the same form.
 const SHARED_FROM: usize = 10;
 
 const INTRODUCTION: &str = "\
@@ -33,7 +33,8 @@ fn full_name(command: &Command) -> &str {
     command.get_bin_name().unwrap()
 }
 
-/// Returns the arguments and flags to list. The flags of `quorate server` are left to the configuration reference.
+/// Returns the arguments and flags to list. For `quorate server`, only `--config` is listed, because the configuration
+/// reference describes its other flags.
 fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
     let is_server = full_name(command) == "quorate server";
     command

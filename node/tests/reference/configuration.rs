@@ -24,7 +24,8 @@ Durations are written as in Prometheus: `300ms`, `10s`, `1h30m`, `15d`. Sizes ha
 `500MB`, or are a number of bytes.
 ";
 
-/// Returns a short name for a common type. For any other type, returns the description that errors give.
+/// Returns a short name for a common type. `accepts` is the description of the type that error messages use, and is
+/// returned unchanged for any other type.
 fn type_name(accepts: &str) -> &str {
     let short = [
         ("a whole number", "integer"),

@@ -39,7 +39,8 @@ pub(super) fn read(text: &str) -> BTreeMap<String, Metric> {
             let metric = found.entry(name.to_owned()).or_default();
             metric.kind = kind.to_owned();
             metric.help = format!("{}.", help.trim_end_matches('.'));
-            // No label value in this test contains a quote.
+            // Skip the label values by splitting at quotes. This works because no label value in this test contains a
+            // quote.
             let outside_values = line.split('"').step_by(2);
             let labels = outside_values.filter_map(|part| part.strip_suffix('=')?.rsplit(['{', ',']).next());
             metric

@@ -40,7 +40,7 @@ pub(super) fn prose(text: &str) -> String {
         .join("`")
 }
 
-/// A row of a table. The cells are Markdown.
+/// Formats a row of a Markdown table. The cells must already be Markdown.
 pub(super) fn row(cells: &[&str]) -> String {
     let cell = |text: &&str| {
         text.split_whitespace()

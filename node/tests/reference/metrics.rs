@@ -1,7 +1,7 @@
-//! The reference of the metrics, from what running nodes expose.
+//! Generates the reference of the metrics from the metrics that running nodes expose.
 //!
-//! A metric with labels appears only after its first use, so the test uses every feature that has one. It searches the
-//! source code for the names of metrics, and waits until it has seen each of them.
+//! A metric with labels appears only after its first use, so the test uses every feature that has such a metric. It
+//! searches the source code for the names of metrics, and waits until it has seen each of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
@@ -141,7 +141,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Adds the string literals in a folder's code, outside of tests, that look like the name of a metric.
+/// Adds to `names` each string literal in a folder's code that looks like the name of a metric. Tests are skipped.
 fn add_names_in_code(folder: &Path, names: &mut BTreeSet<String>) {
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -258,7 +258,7 @@ fn metrics_with_a_peer(dir: &Path) -> String {
     })
 }
 
-/// Every metric of a node.
+/// Starts nodes, and returns every metric that a node can expose, keyed by name.
 fn node_metrics() -> BTreeMap<String, Metric> {
     let dir = tempfile::tempdir().unwrap();
     let optional = Metrics::new(&Config::default());

@@ -101,7 +101,8 @@ pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(ARCHIVE).exists()
 }
 
-/// Opens what a release has stored.
+/// Starts a node on the data that a release has stored. Checks that the node sends the pending notification and gives
+/// the recorded answers.
 pub(crate) fn check(release: &Path) {
     let expected = std::fs::read(release.join(ANSWERS)).unwrap();
     let expected: Value = serde_json::from_slice(&expected).unwrap();

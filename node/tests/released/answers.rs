@@ -32,7 +32,7 @@ type Stored = BTreeMap<String, (Vec<(i64, String)>, Vec<String>)>;
 /// label.
 const EVERYTHING: [&str; 2] = ["{__name__!=\"\"}", "{__start_timestamp__=\"ms\"}"];
 
-/// A question to the HTTP API.
+/// A request to the HTTP API (a *question*), with its answer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Asked {
     pub(crate) tenant: String,
@@ -205,7 +205,8 @@ async fn stored(cluster: &Cluster, node: usize, tenant: &str) -> Stored {
     stored
 }
 
-/// Adds a series to `stored`. A long series comes in several pieces.
+/// Adds a series to `stored`. The samples are appended to those already there, because a long series arrives in several
+/// pieces.
 fn keep(series: &MatrixSeries, stored: &mut Stored) {
     let labels = series.labels.iter();
     let labels = labels.map(|label| format!("{}={:?}", label.name, label.value));

@@ -119,7 +119,8 @@ pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(NODE).exists()
 }
 
-/// Opens what a release has stored and archived, and restores its backup.
+/// Checks that this version gives the recorded answers, both from a release's data and archive, and after restoring the
+/// release's backup.
 pub(crate) fn check(release: &Path) {
     let expected: Value = serde_json::from_slice(&std::fs::read(release.join(ANSWERS)).unwrap()).unwrap();
     let end_s = expected["end_s"].as_i64().unwrap();

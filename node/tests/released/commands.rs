@@ -10,7 +10,8 @@ fn output(mut command: Command, arguments: &[&str]) -> String {
 /// Returns one line for each command, argument and flag, and for each flag's default, environment variable and possible
 /// values.
 ///
-/// The help doesn't list old spellings of commands, so `--help` is also run for each command in `promised`.
+/// `promised` is the list of such lines that was recorded for a release. The help doesn't list old spellings of
+/// commands, so `--help` is also run for each command in `promised`.
 pub(crate) fn commands(program: &dyn Fn() -> Command, promised: &str) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     let mut asked = BTreeSet::new();
@@ -36,8 +37,8 @@ pub(crate) fn commands(program: &dyn Fn() -> Command, promised: &str) -> BTreeSe
     found
 }
 
-/// Returns `lines`, plus a copy of each line about a flag for each hidden alias of that flag. The aliases come from the
-/// current parser, because the help doesn't list them.
+/// Returns `lines` and, for each line about a flag with hidden aliases, a copy of the line with each alias. The aliases
+/// come from this version's parser, because the help doesn't list them.
 pub(crate) fn with_old_spellings(lines: &BTreeSet<String>) -> BTreeSet<String> {
     let program = quorate_node::command_line::command();
     let respell = |line: &String| {
@@ -70,8 +71,8 @@ struct Help {
 }
 
 impl Help {
-    /// Adds the lines that describe the command `name` to `found`, from the command's help text. Returns its
-    /// subcommands.
+    /// Reads the help text of the command `name`, and adds a line to `found` for each fact about its arguments and
+    /// flags. Returns the command's subcommands.
     fn read(text: &str, name: &str, found: &mut BTreeSet<String>) -> Vec<String> {
         let mut help = Help::default();
         let mut below = Vec::new();
@@ -151,7 +152,7 @@ fn bracketed<'a>(words: &'a str, what: &str) -> Option<&'a str> {
     Some(&rest[..end])
 }
 
-/// Returns an argument without its name in the help: `<FILE>...` becomes `<>...`.
+/// Removes the name from an argument as the help shows it: `<FILE>...` becomes `<>...`.
 fn shape(argument: &str) -> String {
     argument.chars().filter(|c| "<>[]=.".contains(*c)).collect()
 }

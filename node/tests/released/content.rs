@@ -168,8 +168,8 @@ async fn write(cluster: &Cluster, tenant: &str, timeseries: Vec<TimeSeries>) -> 
     sent
 }
 
-/// Writes a counter with a start timestamp by remote write 2.0, the only protocol that has them. The start timestamp is
-/// stored as a sample too.
+/// Writes a counter with a start timestamp by remote write 2.0, the only protocol that has them. Returns the number of
+/// stored samples, which is 2 because the start timestamp is stored as a sample too.
 fn start_timestamp(cluster: &Cluster, at_ms: i64) -> u64 {
     let symbols = ["", "__name__", "started_total", "job", "a"]
         .map(str::to_owned)
@@ -317,8 +317,8 @@ fn questions(first_ms: i64, recent_ms: i64) -> Vec<Asked> {
         ask("default", "metadata", &[], &[]),
         ask("default", "label/job/values", &[], &window),
     ];
-    // This tenant has no samples left. It gets only an instant query, because the time at which its series are retired
-    // is not defined.
+    // The tenant `brief` has no samples within its retention. It gets only an instant query, because the time at which
+    // its series are retired is not defined.
     all.push(ask("brief", "query", &[("query", "requests_total")], &now));
     for tenant in ["default", "blue", "green"] {
         all.push(ask(tenant, "query", &[("query", "requests_total")], &now));

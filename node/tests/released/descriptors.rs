@@ -88,7 +88,8 @@ struct Method {
     server_streams: bool,
 }
 
-/// Types of fields by their numbers in `google.protobuf.FieldDescriptorProto.Type`, from 1.
+/// The names of the field types, in the order of their numbers in `google.protobuf.FieldDescriptorProto.Type`. The
+/// numbers begin at 1.
 const KINDS: [&str; 18] = [
     "double", "float", "int64", "uint64", "int32", "fixed64", "fixed32", "bool", "string", "group",
     "message", "bytes", "uint32", "enum", "sfixed32", "sfixed64", "sint32", "sint64",

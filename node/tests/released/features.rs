@@ -142,7 +142,8 @@ pub(crate) fn is_recorded(release: &Path) -> bool {
     release.join(ARCHIVE).exists()
 }
 
-/// Opens what a release has stored, restores its backup, and takes its store over.
+/// Checks that this version gives the recorded answers from a release's data and from its backup, and can take over the
+/// release's store.
 pub(crate) fn check(release: &Path, is_below_level_7: bool) {
     let mut expected: Value = serde_json::from_slice(&std::fs::read(release.join(ANSWERS)).unwrap()).unwrap();
     for source in ["node", "backup"] {

@@ -1,4 +1,4 @@
-//! The metrics that a cluster has about itself.
+//! Lists the metrics that a cluster exposes about itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,8 @@ use quorate_proto::v1::Sample;
 
 use crate::support::{Cluster, get, get_with, now_ms, remote_write, series, store};
 
-/// Returns a line `name{label,label} type` for each metric. Queries and alerts depend on these parts.
+/// Returns a line `name{label,label} type` for each metric. Users' queries and alerts depend on the name, the label
+/// names and the type.
 pub(crate) async fn metrics(cluster: &Cluster) -> BTreeSet<String> {
     use_all(cluster).await;
     let mut found = BTreeSet::new();

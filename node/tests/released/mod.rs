@@ -35,7 +35,8 @@ use answers::Answers;
 
 const NODES: usize = 3;
 
-/// The lines of the recorded lists that no longer have to hold, because they were wrong. Each comes with the reason.
+/// The lines of the recorded lists that are exempt from the check, because the released behaviour was wrong. Each line
+/// is paired with the reason.
 const CORRECTED: &[(&str, &str)] = &[
     (
         "quorate cluster limits get --tenant $QUORATE_TENANT",

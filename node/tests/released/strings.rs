@@ -1,4 +1,5 @@
-//! A cluster of 0.7.0 writes row groups with strings only after its upgrade is finalized.
+//! Checks that a cluster of version 0.7.0 stores the values of varying fields as dictionary strings only after its
+//! upgrade is finalized.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -30,7 +31,7 @@ fn body(time_ms: i64) -> String {
     json!({"streams": [{"stream": {"service_name": "users"}, "values": values}]}).to_string()
 }
 
-/// Sends requests, and stops the node after its background work has seen `lines` lines.
+/// Sends requests, and stops the node as soon as its metric `quorate_stored_lines` has reached `lines`.
 fn push_and_stop(cluster: Cluster, bodies: &[&str], lines: usize) {
     let address = cluster.http(0);
     for body in bodies {
@@ -42,7 +43,8 @@ fn push_and_stop(cluster: Cluster, bodies: &[&str], lines: usize) {
     cluster.stop();
 }
 
-/// Counts the lines from `start_ms` on in the blocks of the stopped node, and the strings of their row groups.
+/// Reads the blocks of the stopped node. Returns the number of lines from `start_ms` on, and the number of dictionary
+/// strings in the row groups of these lines.
 fn lines_and_strings(dir: &Path, start_ms: i64) -> (usize, usize) {
     let window = Window {
         start_ns: start_ms as u64 * 1_000_000,

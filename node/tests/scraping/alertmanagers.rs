@@ -1,4 +1,4 @@
-//! The section `alerting` of a `prometheus.yml`, on a real node.
+//! Tests the section `alerting` of a `prometheus.yml` on a real node.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -101,8 +101,9 @@ impl Posted {
         self.time_ms("endsAt") - self.time_ms("startsAt")
     }
 
-    /// Returns the alert in a form that can be compared between Quorate and Prometheus. Timestamps are reduced to their
-    /// format. The link is reduced to whether it names the metric, because the servers' addresses differ.
+    /// Returns the alert in a form that can be compared between Quorate and Prometheus. The digits of timestamps are
+    /// replaced with zeros. `generatorURL` is reduced to whether it names the metric, because the servers' addresses
+    /// differ.
     fn comparable(&self) -> Value {
         let mut alert = self.alert.clone();
         for key in ["startsAt", "endsAt"] {
@@ -126,7 +127,7 @@ impl Posted {
     }
 }
 
-/// Starts a server on loopback that takes alerts, and returns its address.
+/// Starts a server on loopback that appends the alerts it receives to `posted`. Returns the server's address.
 fn record(posted: Arc<Mutex<Vec<Posted>>>) -> String {
     let server = MockServer::start(move |request| {
         let head = Vec::from_iter(request.head().lines().map(str::to_lowercase));

@@ -1,4 +1,5 @@
-//! A node and a Prometheus get the same file. They have to show the same targets and the same series.
+//! Gives a node and a Prometheus the same configuration file, and checks that they show the same targets and the same
+//! series.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};

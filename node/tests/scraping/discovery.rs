@@ -35,8 +35,8 @@ pub(super) fn start(source: &str, settings: &[(&str, &str)]) -> Node {
     node
 }
 
-/// Debian builds Prometheus without these two kinds of discovery. `catalogs.txt` is what Prometheus 2.34 found in the
-/// same responses.
+/// Compares with recorded labels, because Debian builds Prometheus without Kubernetes and Consul discovery.
+/// `catalogs.txt` holds the labels that Prometheus 2.34 derived from the same responses.
 #[test]
 fn kubernetes_and_consul_give_the_labels_that_prometheus_gives() {
     const ADDED_SINCE: [&str; 4] = [
@@ -132,7 +132,8 @@ fn what_kubernetes_refuses_costs_no_other_targets() {
         let endpoints = json!({"metadata": {"namespace": namespace, "name": "e"}, "subsets": subsets});
         let (status, items) = match (namespace, path.rsplit('/').next().unwrap()) {
             ("closed", _) | ("podless", "pods") | (_, "nodes") => (403, json!([])),
-            // This error is transient: the pods may be listed later, and would then change the targets' labels.
+            // Unlike 403, this error is transient. The namespace must yield no targets yet, because their labels would
+            // change once the pods can be listed.
             ("broken", "pods") => (500, json!([])),
             (_, "endpoints") => (200, json!([endpoints])),
             _ => (200, json!([])),

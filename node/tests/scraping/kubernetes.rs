@@ -1,4 +1,5 @@
-//! Discovery against Kubernetes's own API server. `make test-conda` installs it and runs this.
+//! Tests service discovery against a real Kubernetes API server. `make test-conda` installs the server and runs these
+//! tests.
 
 use std::fs::File;
 use std::process::{Child, Command};
@@ -10,7 +11,7 @@ use super::*;
 use crate::support::free_address;
 use crate::support::unverifying_agent;
 
-/// Token, name, id and groups.
+/// The API server's token file. Each line has a token, a user name, a user id and, optionally, groups.
 const TOKENS: &str = "admin,admin,1,\"system:masters\"\nscraper,scraper,2\n";
 
 /// An API server with its etcd. Both end with the test.
@@ -88,7 +89,7 @@ impl ApiServer {
         response.body_mut().read_to_string().unwrap()
     }
 
-    /// A namespace with one pod on a node, and the endpoints that name it.
+    /// Creates a namespace, a Kubernetes node, a pod on that node, and an Endpoints object that refers to the pod.
     pub(super) fn add_pod(&self, namespace: &str, node: &str, ip: &str) {
         let path = format!("/api/v1/namespaces/{namespace}");
         let metadata = json!({"name": "app"});
@@ -129,7 +130,8 @@ impl ApiServer {
         self.create(&format!("{path}/rolebindings"), &binding);
     }
 
-    /// A node that finds targets with this token and these keys.
+    /// Starts a Quorate node that discovers targets from this API server. It logs in with `token`, and `keys` are added
+    /// to its entry in `kubernetes_sd_configs`.
     fn scraper(&self, token: &str, keys: &str) -> Node {
         let ca = std::fs::read_to_string(self.dir.path().join("certs/apiserver.crt")).unwrap();
         let login = format!(

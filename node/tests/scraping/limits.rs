@@ -1,4 +1,4 @@
-//! What a node shows of targets that exceed the limits of their job.
+//! Tests how a node reports targets that exceed the limits of their job.
 
 use super::*;
 use crate::support::own_metric;

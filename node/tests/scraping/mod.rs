@@ -30,7 +30,7 @@ pub(crate) fn serve(answer: impl Fn(&str, &str) -> Answer + Send + Sync + 'stati
     server.address()
 }
 
-/// One node, which reads files in its folder.
+/// A cluster of one node, with a temporary folder from which its scrape configurations may read files.
 struct Node {
     cluster: Cluster,
     dir: tempfile::TempDir,

@@ -1,4 +1,5 @@
-//! The operator's objects on a real node. `node/sources/operator/tests` has their fields and failures.
+//! Tests the objects of the Prometheus Operator on a real node. The tests of individual fields and of failures are in
+//! `node/sources/operator/tests`.
 
 use std::time::{Duration, Instant};
 
@@ -312,7 +313,7 @@ fn await_problems(node: &Node, expected: &[&str]) {
     });
 }
 
-/// No Service with endpoints exists, so nothing is scraped.
+/// The test creates no Service with endpoints, so the node loads the objects but scrapes nothing.
 #[test]
 #[ignore = "needs programs from conda-forge, and the manifests of kube-prometheus in QUORATE_KUBE_PROMETHEUS_DIR"]
 fn manual_a_node_takes_the_objects_of_kube_prometheus() {

@@ -9,7 +9,8 @@ use crate::support::{own_metric, wait_until};
 
 const TARGETS: usize = 24;
 
-/// Checks SCR-3. Discovery fails for all nodes, but only the restarted one has no targets.
+/// Checks SCR-3. Discovery fails on all nodes. The restarted node then knows no targets, while the others keep the
+/// targets that they found earlier.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_node_that_restarts_while_discovery_is_down_owns_no_targets() {

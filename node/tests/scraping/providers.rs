@@ -23,7 +23,8 @@ fn listen(mock: fn(&str) -> (u16, String)) -> String {
     quorate_mocks::listen(move |incoming| respond(incoming, mock)).to_string()
 }
 
-/// Returns a job for this source. Its relabelling drops every target, so none is called.
+/// Returns the configuration of a job with this discovery source. The job's relabelling drops every target, so nothing
+/// is scraped.
 fn job(source: &str) -> String {
     format!("scrape_configs: [{{job_name: j, relabel_configs: [{{action: drop}}], {source}}}]")
 }
@@ -153,8 +154,8 @@ const LAST_PAGE: &str = "<DescribeInstancesResponse><reservationSet><item><insta
 const ZONES: &str = "<DescribeAvailabilityZonesResponse><availabilityZoneInfo><item><zoneName>r-1a</zoneName>\
                      <zoneId>r1-az2</zoneId></item></availabilityZoneInfo></DescribeAvailabilityZonesResponse>";
 
-/// Mocks EC2, STS and the metadata service. An instance's `owner_id` shows whose key made the request, and a role's key
-/// shows who assumed it.
+/// Mocks EC2, STS and the metadata service. An instance's `owner_id` shows which access key made the request. The
+/// access key of an assumed role is `role-of-CALLER`.
 fn aws(request: &str) -> (u16, String) {
     let has = |words: &str| request.contains(words);
     let key = request

@@ -9,7 +9,7 @@ use quorate_client::{Client, ClientBuilder, QueryOptions, ReadLevel, Series, Val
 
 use super::{now_ms, say};
 
-/// Enough targets for every shard to get some.
+/// The number of targets, which is large enough for every shard to get some.
 pub(crate) const TARGETS: u64 = 32;
 /// The pause between rounds, which leaves CPU time for the nodes.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -50,7 +50,8 @@ impl Load {
         self.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Does a last round, and fails if any round has failed. Returns the number of samples of `rounds`.
+    /// Stops the load after one more round, and panics if any round has failed. Returns the total number of samples
+    /// written to the metric `rounds`.
     pub(crate) fn finish(self) -> u64 {
         self.stop.store(true, Ordering::Relaxed);
         assert!(

@@ -145,7 +145,7 @@ pub(crate) fn agent() -> ureq::Agent {
         .into()
 }
 
-/// Like `agent`, for a server whose certificate the test doesn't have.
+/// Like `agent`, but doesn't verify the server's certificate. For servers whose certificate the test doesn't have.
 pub(crate) fn unverifying_agent() -> ureq::Agent {
     let tls = ureq::tls::TlsConfig::builder()
         .unversioned_rustls_crypto_provider(rustls::crypto::aws_lc_rs::default_provider().into())
@@ -287,7 +287,8 @@ impl Cluster {
         Cluster { dev, _dir: Some(dir) }
     }
 
-    /// Like `start_with`, but runs `program`, a command that ends in [`quorate`].
+    /// Like `start_with`, but runs `program`. That is either a Quorate binary, as [`quorate`] returns, or a wrapper
+    /// that passes further arguments to one.
     pub(crate) fn start_by(program: Command, dir: &Path, nodes: usize, settings: &[(&str, &str)]) -> Cluster {
         let dev = DevCluster::start(program, dir, nodes, |command| {
             // Tests count what they store, so the cluster must not add samples of its own.
@@ -316,7 +317,7 @@ impl Cluster {
         &self.nodes()[node].grpc
     }
 
-    /// A command line, split at spaces, that talks to the first node.
+    /// Returns a `quorate` command that connects to the first node. Its arguments are `line`, split at spaces.
     pub(crate) fn command(&self, line: &str) -> Command {
         let mut command = quorate();
         command
@@ -346,7 +347,8 @@ impl Cluster {
         self.dev.supervisor.terminate(TIMEOUT).unwrap();
     }
 
-    /// Reads the one series that a selector matches from a node, and returns its floats and its histograms.
+    /// Reads from a node the one series that a selector matches. Returns its float samples as (timestamp, bits of the
+    /// value), and its histograms.
     pub(crate) async fn read(&self, node: usize, selector: &str) -> (Vec<(i64, u64)>, Vec<Histogram>) {
         let url = format!("http://{}", self.grpc(node));
         let mut client = QueryClient::connect(url).await.unwrap();

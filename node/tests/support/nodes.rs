@@ -25,7 +25,7 @@ pub(crate) struct Nodes {
     dir: TempDir,
     /// The flags of all nodes.
     settings: Vec<String>,
-    /// The flags with which each node was last started.
+    /// The flags with which each node was last started, not including `settings`.
     flags: BTreeMap<u64, Vec<String>>,
     /// The token that commands log in with.
     pub(crate) token: Option<String>,
@@ -185,7 +185,7 @@ impl Nodes {
         self.await_ready(id);
     }
 
-    /// Starts a node that has ended.
+    /// Starts a node that has ended, with its previous flags. Doesn't wait for it to be ready.
     pub(crate) fn start_again(&mut self, id: u64) {
         let flags = self.flags[&id].clone();
         self.start(id, &flags);
@@ -361,7 +361,8 @@ impl Nodes {
         });
     }
 
-    /// Asserts that each shard has this many replicas, with the same content. Returns the checksum of each shard.
+    /// Waits until every group has `count` replicas with equal content, and every shard has samples. Returns the
+    /// checksum of each shard.
     pub(crate) fn equal_checksums(&self, count: usize) -> Vec<Value> {
         // Retry, because a replica is erased only a moment after it has left its group, and followers learn of the last
         // commit with a delay.

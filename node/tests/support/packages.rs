@@ -15,7 +15,7 @@ pub(crate) fn python(requirements: &str) -> Option<PathBuf> {
     or_skip(packages::python(&requirements), &requirements)
 }
 
-/// A directory with the `node_modules` of a project.
+/// Installs the JavaScript packages of a project, and returns the directory that has its `node_modules`.
 pub(crate) fn javascript(project: &Path) -> Option<PathBuf> {
     or_skip(packages::javascript(project), project)
 }

@@ -1,4 +1,4 @@
-//! Nodes with certificates, and what their administrator does.
+//! Starts nodes that have certificates, and runs commands as their administrator.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -95,7 +95,8 @@ pub(crate) fn times(data: &Value) -> BTreeSet<i64> {
         .collect()
 }
 
-/// Stops a writer when dropped. Otherwise a failing test would hang, because a scope waits for its threads.
+/// Sets a writer's stop flag when dropped. Otherwise a failing test would hang, because `thread::scope` waits for the
+/// writer's thread.
 pub(crate) struct Stop<'a>(pub(crate) &'a AtomicBool);
 
 impl Drop for Stop<'_> {
@@ -104,7 +105,7 @@ impl Drop for Stop<'_> {
     }
 }
 
-/// Writes one sample at a time until `stop` is set. The values count up from `written`, which is advanced after each
+/// Writes one sample at a time until `stop` is set. The values count up from `written`, which is incremented after each
 /// acknowledgement.
 pub(crate) fn write_until(stop: &AtomicBool, written: &AtomicU64, mut command: impl FnMut() -> Command) {
     while !stop.load(Ordering::Relaxed) {

@@ -11,7 +11,8 @@ pub enum QueryError {
     /// The query exceeds a limit, which the message names.
     #[error("{0}")]
     TooLarge(String),
-    /// [`EvalOptions::abort`](quorate_promql::value::EvalOptions::abort) has ended the query.
+    /// The query was stopped, because [`EvalOptions::abort`](quorate_promql::value::EvalOptions::abort) reported a
+    /// cancellation or a timeout.
     #[error("the query was canceled, or has timed out")]
     Aborted,
     /// The [`Engine`](crate::Engine) has no memory for the query. The field gives the reason.

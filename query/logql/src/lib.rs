@@ -1,4 +1,5 @@
-//! LogQL: its syntax, the stages that lines pass, and metrics from lines. This crate doesn't depend on a store.
+//! LogQL: its syntax, the pipeline stages that process lines, and metric queries over lines. This crate doesn't depend
+//! on a particular store of lines.
 //!
 //! A query gives the store a filter, and runs its remaining stages on the batches that the store returns. Each Raft
 //! group that stores lines computes a [`Partial`] of each range aggregation, and one node merges them.

@@ -67,7 +67,8 @@ pub struct Pipeline {
 }
 
 impl Pipeline {
-    /// Lets slow stages skip their lines once `stop` returns true. The caller has to discard the result then.
+    /// Sets the callback for cancellation. Once `stop` returns true, slow stages skip their lines, so the caller has to
+    /// discard the result.
     #[must_use]
     pub fn stopping(mut self, stop: Stop) -> Self {
         self.runner.stop = Some(stop);

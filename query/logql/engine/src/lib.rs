@@ -1,4 +1,5 @@
-//! Evaluates the vector operators of LogQL with PromQL's engine, with the results of their operands as the source.
+//! Evaluates the vector operators of LogQL with PromQL's engine. The engine reads the already computed operands as if
+//! they were stored series.
 
 use std::sync::Arc;
 

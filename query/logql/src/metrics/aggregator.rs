@@ -18,7 +18,7 @@ const MAX_KNOWN: usize = 4096;
 /// The allocator's overhead for the labels of one series.
 const ALLOCATION_BYTES: usize = 16;
 
-/// The series and the value of a line, if it passes the stages.
+/// The series number and the value that a line yields, or `None` if the line doesn't pass the stages.
 type Outcome = Option<(u32, f64)>;
 
 /// An earlier line of the batch, and its outcome.
@@ -83,7 +83,8 @@ impl Aggregator {
         }
     }
 
-    /// Lets slow stages skip their lines once `stop` returns true. The caller has to discard the result then.
+    /// Sets the callback for cancellation. Once `stop` returns true, slow stages skip their lines, so the caller has to
+    /// discard the result.
     #[must_use]
     pub fn stopping(mut self, stop: Stop) -> Self {
         self.runner.stop = Some(stop);
@@ -102,8 +103,8 @@ impl Aggregator {
         let counts_bytes = self.sampling.counts_bytes;
         let mut slice = 0;
         let mut positions = 0..0;
-        // Lines are mostly sorted by stream and time, so a plain count can add a whole run of one stream and slice at
-        // once.
+        // Lines are mostly sorted by stream and time. So if the query only counts lines, consecutive lines of the same
+        // stream and slice can be added at once.
         let counts_runs =
             !self.known.is_empty() && !counts_bytes && op.is_additive() && batch.metadata_codes.is_empty();
         let mut lines = batch.times_ns.iter().zip(&batch.stream_codes).enumerate();

@@ -36,7 +36,8 @@ fn name_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     format!("({})", quoted.join(","))
 }
 
-/// One evaluation of a query. Its methods take `held_bytes`, the memory that the query holds besides their operands.
+/// One evaluation of a query. The argument `held_bytes` of its methods is the memory that the query holds in addition
+/// to the method's operands.
 pub(super) struct Evaluation<'a> {
     pub(super) steps: Steps,
     pub(super) options: &'a EvalOptions<'a>,
@@ -181,8 +182,8 @@ impl Evaluation<'_> {
         self.promql(&format!("({left}) {operator} ({right})"), operands, held_bytes)
     }
 
-    /// Applies `label_replace`. Unlike in PromQL, it may leave several series with the same labels, which an
-    /// aggregation then joins.
+    /// Applies `label_replace`. Unlike in PromQL, the result may have several series with the same labels. An enclosing
+    /// aggregation, or the last step of the query, merges them.
     pub(super) fn replace_label(
         &self,
         it: &LabelReplace,

@@ -224,7 +224,8 @@ impl MetricPlan {
     }
 }
 
-/// Joins the series to which `label_replace` has given the same labels. The matrix is sorted by labels.
+/// Merges the series to which `label_replace` has given the same labels. Fails if two of them have a value at the same
+/// step. `matrix` must be sorted by labels.
 fn join_equal_series(mut matrix: Matrix) -> Result<Matrix, QueryError> {
     matrix.dedup_by(|later, first| {
         let are_equal = later.labels == first.labels;

@@ -1,4 +1,4 @@
-//! A range aggregation: what it asks of each Raft group, and how their responses become series.
+//! A range aggregation: what each Raft group has to compute, and how the groups' responses are merged into series.
 
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ impl RangePlan {
         self.sampling.needs()
     }
 
-    /// Aggregates lines within `max_bytes` of memory.
+    /// Returns an aggregator for this plan that uses at most `max_bytes` of memory.
     pub fn aggregator(&self, max_bytes: usize) -> Aggregator {
         Aggregator::new(self.sampling.clone(), self.range.op, self.slices, max_bytes)
     }

@@ -33,10 +33,11 @@ pub(super) struct Sampling {
     /// The grouping of an enclosing `max` or `min`, which only removes labels from the finished series. It is kept
     /// apart from `grouping`, because `grouping` also decides how far parsers read, and thus which lines have an error.
     outer_grouping: Option<Grouping>,
-    /// The only labels that are read, or `None` if the series keep all labels.
+    /// The labels that the query reads. `None` means that any label may be needed: the series are not grouped with
+    /// `by`, or a template reads all labels.
     pub(super) wanted: Option<Vec<Text>>,
-    /// Whether lines are counted even if a parser has failed on them. As in Loki, that is allowed if the query names
-    /// `__error__` and groups its series.
+    /// Whether lines are counted even if a parser has failed on them. As in Loki, they are counted if the query names
+    /// `__error__` and groups its series with `by`.
     counts_parser_errors: bool,
 }
 
