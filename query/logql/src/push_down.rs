@@ -67,7 +67,8 @@ fn of_selector(matchers: &[Matcher]) -> Result<Vec<LineFilter>, QueryError> {
     matchers.iter().map(of).collect()
 }
 
-/// Whether the store has the label under the name that a query uses.
+/// Whether a label of this name can be looked up in the store. That is not so for the error labels and for names that
+/// end in `_extracted`, which arise only when the query runs.
 fn is_stored(name: &str) -> bool {
     !matches!(name, ERROR | ERROR_DETAILS) && !name.ends_with(EXTRACTED)
 }
@@ -268,7 +269,7 @@ pub(crate) fn split(selection: &Selection) -> Result<(LineFilter, Vec<Stage>), Q
     Ok((Filter::all(filters), stages))
 }
 
-/// The whole query as a filter.
+/// Translates the whole query into a filter, for a deletion. Fails if a stage can't be expressed exactly as a filter.
 pub(crate) fn exact(selection: &Selection) -> Result<LineFilter, QueryError> {
     let mut filters = of_selector(&selection.matchers)?;
     for stage in &selection.stages {

@@ -33,7 +33,7 @@ pub fn parse(text: &str) -> Result<Query, QueryError> {
     })
 }
 
-/// Parses a query that returns lines. Its selector may be empty or match every stream if `may_match_all`.
+/// Parses a query that returns lines. If `may_match_all` is true, the selector may be empty or match every stream.
 pub fn parse_lines(text: &str, may_match_all: bool) -> Result<LineQuery, QueryError> {
     match syntax::parse(text, may_match_all)? {
         Root::Lines(selection) => LineQuery::new(selection),

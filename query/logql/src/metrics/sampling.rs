@@ -156,7 +156,9 @@ impl Sampling {
             .any(|stage| stage.reads_text() || stage.changes_text() || reads_time(stage))
     }
 
-    /// Returns the value of a line, if it has one, and writes the canonical bytes of its series to `labels`.
+    /// Runs the stages on a line. Returns the line's value, and writes the canonical bytes of its series to `labels`.
+    /// Returns `None` if the line is filtered out or lacks the label to unwrap. Fails if the line has `__error__`,
+    /// unless that is a parser error that the query counts.
     pub(super) fn sample(
         &self,
         runner: &mut Runner,

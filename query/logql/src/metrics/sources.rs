@@ -7,7 +7,7 @@ use quorate_series::quote::quote;
 
 use crate::syntax::tree::{Expr, Grouping, Range, RangeOp};
 
-/// A log query for lines that a sample was computed from.
+/// A log query that returns the lines from which a sample was computed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LineSource {
     /// A selector and its stages.

@@ -25,7 +25,7 @@ pub enum Times {
     },
 }
 
-/// Times that are known to be valid.
+/// The evaluation times of a query, after validation.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Steps {
     pub(super) start_ms: i64,
@@ -66,9 +66,9 @@ impl Steps {
 /// Divides time into slices at every start and end of a step's range. So each line is in exactly one slice, even if
 /// ranges overlap.
 ///
-/// A *position* is a time in nanoseconds from the beginning of the first range. The range of step `k` begins with slice
-/// `2k`, and ends with slice `2(k + whole_steps)`. That last slice is `remainder_ns` long: the length of the range
-/// modulo the step.
+/// A *position* is a time in nanoseconds from the beginning of the first range. Each step has two slices. The even
+/// slice is `remainder_ns` long, which is the length of the range modulo the step, and the odd slice covers the rest of
+/// the step. The range of step `k` begins with slice `2k`, and ends with slice `2(k + whole_steps)`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Slices {
     first_ns: i128,
@@ -136,8 +136,8 @@ impl Slices {
         self.whole_steps > 0 || slice.is_multiple_of(2)
     }
 
-    /// Given the slice of each item in ascending order, yields each step whose range contains any items, together with
-    /// the indexes of those items.
+    /// Yields each step whose range contains any items, together with the indexes of those items. An item is a cell or
+    /// a sample, and `slices` has the slice of each item, in ascending order.
     pub(super) fn ranges(&self, slices: &[u64]) -> impl Iterator<Item = (u64, Range<usize>)> {
         let mut step = 0;
         let mut start = 0;

@@ -49,7 +49,8 @@ impl Sliding {
     }
 }
 
-/// Visits the steps that have a value. The cells are sorted by slice.
+/// Computes the function from the cells of one series, and calls `visit` with each step that has a value, and that
+/// value. The cells must be sorted by slice.
 pub(super) fn of_cells<E>(
     range: &tree::Range,
     slices: &Slices,
@@ -76,7 +77,8 @@ pub(super) fn of_cells<E>(
     })
 }
 
-/// Visits the steps that have a value. The samples are sorted by time.
+/// Computes a quantile or a counter's rate from the samples of one series, and calls `visit` with each step that has a
+/// value, and that value. The samples must be sorted by time.
 pub(super) fn of_samples<E>(
     range: &tree::Range,
     slices: &Slices,

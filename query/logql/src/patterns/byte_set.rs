@@ -3,12 +3,13 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The bit for an unescaped quote, which never occurs inside a JSON string. A control character shares this bit.
+/// The bit for an unescaped quote, which never occurs inside a JSON string. The control character 0x01 uses the same
+/// bit.
 const BARE_QUOTE: u128 = 1 << 1;
 /// The bit for a line break that isn't followed by indentation, which never occurs among the frames of a stack trace.
 const UNINDENTED: u128 = 1 << 2;
 
-/// The set of bytes that occur in some texts. All bytes beyond ASCII count as one. The set may have more bytes than the
+/// The set of bytes that occur in some texts. All non-ASCII bytes share one bit. The set may have more bytes than the
 /// texts, but never fewer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ByteSet(u128);

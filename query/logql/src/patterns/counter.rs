@@ -17,10 +17,10 @@ use crate::lines::LineQuery;
 use crate::stages::{Runner, Stop};
 use crate::syntax::tree::Stage;
 
-/// The maximum number of shapes of one Raft group. When it is reached, the shapes are merged and folded until half as
-/// many remain.
+/// The maximum number of shapes that are counted for one Raft group. When it is reached, the shapes are merged and
+/// folded until at most half as many remain.
 const MAX_SHAPES: usize = 10_000;
-/// The maximum number of steps in a range.
+/// The maximum number of steps in the time range of a query.
 const MAX_STEPS: u64 = 11_000;
 
 /// Which lines are counted, and in which steps.
@@ -72,7 +72,7 @@ pub struct PatternCounter {
     reader: ShapeReader,
     steps: PatternSteps,
     shapes: Shapes,
-    /// The index of each variant, by its [`lookup_key`].
+    /// The index of each variant in `shapes.variants`, keyed by its [`lookup_key`].
     variant_indexes: HashMap<Vec<u8>, usize>,
     key: Vec<u8>,
     bytes: usize,
@@ -112,7 +112,8 @@ impl PatternCounter {
         })
     }
 
-    /// Lets slow stages skip their lines once `stop` returns true. The caller has to discard the result then.
+    /// Sets the callback for cancellation. Once `stop` returns true, slow stages skip their lines, so the caller has to
+    /// discard the result.
     #[must_use]
     pub fn stopping(mut self, stop: Stop) -> Self {
         self.runner.stop = Some(stop);

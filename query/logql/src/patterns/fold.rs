@@ -22,8 +22,8 @@ const KEPT_WORDS: [usize; 6] = [24, 12, 6, 3, 2, 1];
 /// Families with at least this many shapes are folded first. Smaller families are folded only after all prefix lengths
 /// have been tried on the large ones.
 const LARGE_FAMILY: usize = 16;
-/// Each class keeps at least this many shapes. There must be room for the shape of the empty line, and for the one that
-/// matches all other lines.
+/// The minimum number of shapes that each class is allowed to keep. There must be room for the shape of the empty line,
+/// and for the shape that matches all other lines.
 const MIN_SHARE: usize = 4;
 
 /// Reduces `variants` to at most `max` variants, which together still count every line. Also returns whether any had to

@@ -97,7 +97,8 @@ fn varies(part: &[u8]) -> bool {
             && MONTHS_AND_DAYS.chunks(3).any(|name| name == part))
 }
 
-/// Returns the length of `text` up to the first byte for which `ends` is true.
+/// Returns the length of `text` up to the first byte for which `ends` is true, or the whole length if there is no such
+/// byte.
 fn until(text: &[u8], ends: impl Fn(&u8) -> bool) -> usize {
     text.iter().position(ends).unwrap_or(text.len())
 }
@@ -184,7 +185,7 @@ impl ShapeReader {
                         self.take_fixed(rest, 1)
                     }
                 },
-                // A stack trace within a message.
+                // This is an escaped stack trace within a message. The rest of the message becomes one hole.
                 [b'\\', b'n', b' ', ..] | [b'\\', b'n', b'\\', b't', ..]
                     if (at + 2..=line.len()).contains(&message_end) =>
                 {
@@ -215,8 +216,9 @@ impl ShapeReader {
         at
     }
 
-    /// Reads a quoted string. Returns the length read, the field that the string names if it is a key, and whether a
-    /// message has begun.
+    /// Reads a quoted string whose closing quote is at `end`. `field` is the field whose value the string is. Returns
+    /// the number of bytes read, the field that the string names if it is a key, and whether the string is a message.
+    /// For a message, only the opening quote is read, so that the caller reads the message word by word.
     fn quoted(&mut self, rest: &[u8], end: usize, field: Field) -> (usize, Field, bool) {
         let inner = &rest[1..end];
         if rest.get(end + 1) == Some(&b':')
@@ -297,8 +299,8 @@ impl ShapeReader {
         }
     }
 
-    /// Adds a token that consists only of a hole. Consecutive words of this kind are joined into one hole, so that a
-    /// date, a time or a list of numbers always has the same shape.
+    /// Adds a token that consists only of a hole. Consecutive words that are only holes are joined into one hole, so
+    /// that a date, a time or a list of numbers always has the same shape.
     fn whole_hole(&mut self, kind: u8, bytes: ByteSet) {
         let Shape { key, holes } = &mut self.shape;
         self.is_in_fixed = false;

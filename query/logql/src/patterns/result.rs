@@ -60,7 +60,8 @@ impl LinePattern {
 }
 
 impl Patterns {
-    /// Merges what the groups have counted. If `by_service`, the lines of different services have different entries.
+    /// Merges the shapes that the Raft groups have counted into patterns. If `by_service` is true, the lines of
+    /// different services get separate entries.
     pub fn of(groups: Vec<Shapes>, by_service: bool) -> Patterns {
         let was_folded = groups.iter().any(|group| group.is_folded);
         let variants = groups.into_iter().flat_map(|group| group.variants);

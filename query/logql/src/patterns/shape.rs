@@ -42,7 +42,7 @@ fn is_kind(byte: &u8) -> bool {
 }
 
 impl Token<'_> {
-    /// Returns all bytes that the token has contained.
+    /// Returns the set of all bytes in the token's literal text and in its holes.
     pub(super) fn bytes(&self) -> ByteSet {
         let literals = self.text.split(is_hole).map(ByteSet::of);
         literals
@@ -95,7 +95,7 @@ impl Shape {
             let bytes = absorbed.with(*own);
             let widened = bytes.with(ByteSet::of(literal.as_bytes()));
             let next = captures.get(at + 1);
-            // Join captures that only blanks separate, because one capture is easier to read.
+            // Join two captures if only whitespace separates them, because a single capture is easier to read.
             let is_needless = literal.trim().is_empty()
                 && next
                     .is_some_and(|(next, end)| end.is_empty() || widened.with(*next).ends_at(end.as_bytes()));
@@ -111,7 +111,7 @@ impl Shape {
         pattern
     }
 
-    /// The first literal, and each hole with the literal after it.
+    /// Returns the literal before the first hole, and each hole together with the literal that follows it.
     fn captures(&self) -> (String, Vec<(ByteSet, String)>) {
         let text = Vec::from_iter(self.key.iter().copied().filter(|byte| !is_kind(byte)));
         let holes = [ByteSet::default()].into_iter().chain(self.holes.iter().copied());

@@ -78,7 +78,8 @@ fn divide(table: &mut [Row<'_>], merged: &mut Vec<Variant>) {
     }
 }
 
-/// The number of values in a column, up to [`VERY_MANY`].
+/// Returns the number of distinct values in a column, counted up to [`VERY_MANY`]. If the values differ and one of them
+/// is a merged hole, the column counts as having `VERY_MANY` values.
 fn variety(rows: &[Row<'_>], column: usize) -> usize {
     let mut values = Vec::new();
     for text in rows.iter().map(|row| row.tokens[column].text) {
@@ -96,7 +97,8 @@ fn variety(rows: &[Row<'_>], column: usize) -> usize {
 }
 
 /// Returns the column by which to split the rows, and the budget of combinations (see `MAX_COMBINATIONS`) that remains
-/// for each part. Returns `None` if the rows should be merged instead.
+/// for each part. Returns `None` if the rows should be merged instead. `varying` has the number of values and the index
+/// of each column that varies.
 fn divider(tokens: &[Token<'_>], varying: &[(usize, usize)], combinations: usize) -> Option<(usize, usize)> {
     let of_kind = |kind| {
         varying

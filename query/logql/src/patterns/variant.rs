@@ -1,4 +1,5 @@
-//! The lines of one service, level and shape.
+//! Defines a *variant*: the lines that have the same service, level and shape. Variants with the same service and level
+//! form a *class*.
 
 use quorate_attribute::Text;
 use quorate_sorting::Order as _;
@@ -29,7 +30,7 @@ pub(super) struct Tally {
     pub(super) example: String,
 }
 
-/// The start of a text, without splitting a character.
+/// Returns the longest prefix of `text` that has at most `max_bytes` and doesn't split a character.
 fn start_of(text: &str, max_bytes: usize) -> &str {
     let end = (0..=max_bytes.min(text.len())).rfind(|end| text.is_char_boundary(*end));
     &text[..end.unwrap_or(0)]

@@ -1,4 +1,5 @@
-//! The stages that make labels from the text. They stop as soon as the query has all labels that it uses.
+//! The stages that extract labels from a line's text. They stop as soon as all labels that the query uses have been
+//! found.
 
 use quorate_line::EXTRACTED;
 use quorate_line::logfmt::{LogfmtError, Pairs};
@@ -13,7 +14,7 @@ use crate::text::json::{self, Json, JsonError, MAX_DEPTH, Members, Step};
 
 const JSON_ERROR: &str = "JSONParserErr";
 const LOGFMT_ERROR: &str = "LogfmtParserErr";
-/// The key under which a shipper has packed the text.
+/// The JSON key under which a log shipper has packed the original text of a line, for `unpack`.
 const PACKED_TEXT: &str = "_entry";
 
 /// Buffers that are reused for all lines.
@@ -33,7 +34,8 @@ fn is_name(key: &str) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
-/// Appends a key to the name of its object, with `_` for characters that a label name can't have.
+/// Appends a JSON key to `name`, the label name of the enclosing object, with `_` as the separator. Characters that a
+/// label name can't have are replaced with `_`.
 fn append_key(name: &mut String, key: &str) {
     let key = key.trim();
     if !name.is_empty() || key.starts_with(|first: char| first.is_ascii_digit()) {
@@ -45,7 +47,8 @@ fn append_key(name: &mut String, key: &str) {
     );
 }
 
-/// The keys that lead to the value which `json` extracts from `text` as the label `name`.
+/// Returns the path of keys to the value that the stage `json` would extract from `text` as the label `name`, or `None`
+/// if there is no such value.
 pub fn json_path(text: &str, name: &str) -> Option<Vec<String>> {
     fn find(object: &str, (prefix, wanted): (&str, &str), depth: usize) -> Option<Vec<String>> {
         let mut members = Members::of(object).ok()?;

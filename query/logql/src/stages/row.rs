@@ -1,4 +1,5 @@
-//! The labels of the line that is passing the stages. Their memory is reused for the next line.
+//! Holds the labels of the line that the stages are processing. Each label name has a *slot*, and the slots are reused
+//! for the next line.
 
 use std::fmt::{Display, Write as _};
 use std::ops::Range;
@@ -13,7 +14,7 @@ use crate::syntax::tree::{ERROR, ERROR_DETAILS};
 /// The maximum number of bytes that stages may add to the labels of one line. Flattened JSON repeats its keys, so the
 /// labels can be larger than the line.
 const MAX_LABEL_BYTES: usize = 8 << 20;
-/// The details of an error quote a value, which may be as long as the line.
+/// The maximum length of `__error_details__`. The details may quote a value, which can be as long as the line.
 const MAX_DETAILS_BYTES: usize = 1024;
 /// The label names of earlier lines are forgotten once they take this many bytes.
 const KEPT_NAME_BYTES: usize = 1 << 20;
@@ -48,7 +49,7 @@ struct Slot {
 
 #[derive(Default)]
 pub(crate) struct Row {
-    /// The only names that matter, sorted; `None` if all do.
+    /// The sorted names of the labels that the query reads, or `None` if all labels are needed.
     wanted: Option<Vec<Text>>,
     slot_by_name: HashMap<Text, usize>,
     slots: Vec<Slot>,
@@ -108,7 +109,7 @@ impl Row {
         }
     }
 
-    /// Begins a line with the labels of its stream, and its metadata.
+    /// Resets the row for a new line, and loads the labels of the line's stream and the line's metadata.
     pub(crate) fn load(&mut self, batch: &LineBatch, row: usize) {
         if self.wanted.is_none() && self.slot_bytes > KEPT_NAME_BYTES {
             *self = Row::new(None);
@@ -161,8 +162,8 @@ impl Row {
         }
     }
 
-    /// Returns the index of the slot for `name`, or for `name` with `_extracted` if the stream has a label of that
-    /// name.
+    /// Returns the index of the slot for `name`. If the stream has a label of that name, returns the slot for `name`
+    /// with the suffix `_extracted` instead. Returns `None` if nothing reads the label.
     fn slot_beside_stream(&mut self, name: &str) -> Option<usize> {
         let slot = self.slot_of(name)?;
         if !self.slots[slot].state.in_stream {
@@ -233,8 +234,8 @@ impl Row {
             .is_none_or(|names| names.iter().any(|name| name.starts_with(prefix)))
     }
 
-    /// Returns the slot in which a parser puts the value of a key. As in Loki, a parser doesn't replace metadata or
-    /// what an earlier stage has set.
+    /// Returns the slot in which a parser puts the value of a key. Returns `None` if the query doesn't need the label,
+    /// or if metadata or an earlier stage has set it. As in Loki, a parser doesn't replace such a value.
     pub(crate) fn slot_for_key(&mut self, name: &str) -> Option<usize> {
         let slot = self.slot_beside_stream(name)?;
         let Slot { is_wanted, state, .. } = &self.slots[slot];

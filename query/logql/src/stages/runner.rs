@@ -26,7 +26,7 @@ static ESCAPES: LazyLock<Search> = LazyLock::new(|| {
     Search::new(escapes).expect("the expression is a valid constant")
 });
 
-/// Says whether a query has to end.
+/// A callback that returns true once the query has to stop.
 pub type Stop = Arc<dyn Fn() -> bool + Send + Sync>;
 
 pub(crate) struct Runner {
@@ -39,7 +39,8 @@ pub(crate) struct Runner {
 }
 
 impl Runner {
-    /// Creates a runner. `wanted` lists the only labels that the stages and the caller read, without duplicates.
+    /// Creates a runner. `wanted` lists the labels that the stages and the caller read, without duplicates. `None`
+    /// means all labels.
     pub(crate) fn new(wanted: Option<Vec<Text>>) -> Runner {
         Runner {
             row: Row::new(wanted),
@@ -49,7 +50,8 @@ impl Runner {
         }
     }
 
-    /// The text of a line after the stages, if it passes them.
+    /// Runs the stages on a line, and returns its resulting text. Returns `None` if a filter rejects the line, or if
+    /// `stop` has interrupted a slow pipeline.
     pub(crate) fn run<'b>(
         &mut self,
         stages: &[Stage],
@@ -122,8 +124,8 @@ fn text_passes(filter: &TextFilter, text: &str) -> bool {
     any_holds != filter.is_negated()
 }
 
-/// Whether a line passes a label filter. A line whose label can't be compared passes with an error, so that the user
-/// sees it.
+/// Whether a line passes a label filter. If the label's value can't be parsed for a comparison, the line passes and
+/// gets `__error__`, so that the user sees the problem.
 pub(crate) fn passes(condition: &Condition, row: &mut Row) -> bool {
     match condition {
         Condition::Text(matcher) => matcher.matches(row.get(matcher.name()).unwrap_or("")),
@@ -153,7 +155,8 @@ pub(crate) fn passes(condition: &Condition, row: &mut Row) -> bool {
                     .get(name)
                     .is_some_and(|value| range.compiled.occurs_in(value) != *is_negated)
         }
-        // As in Loki, the second condition may set an error even if the first is false.
+        // Use `&`, which doesn't short-circuit: as in Loki, the second condition may set an error even if the first is
+        // false.
         Condition::And(both) => passes(&both[0], row) & passes(&both[1], row),
         Condition::Or(both) => passes(&both[0], row) || passes(&both[1], row),
     }

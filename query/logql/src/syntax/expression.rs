@@ -12,7 +12,7 @@ use super::tree::{
     Selection,
 };
 
-/// How many range aggregations a query may have. Each reads the store.
+/// The maximum number of range aggregations in a query. Each of them reads the store.
 const MAX_RANGES: usize = 64;
 const AGGREGATIONS: [&str; 11] = [
     "sum",

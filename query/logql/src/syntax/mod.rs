@@ -1,4 +1,4 @@
-//! From a query's text to its tree, and back.
+//! Parses the text of a query into a syntax tree, and formats a tree as text.
 
 mod expression;
 mod lexer;

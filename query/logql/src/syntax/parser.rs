@@ -10,7 +10,7 @@ use super::lexer::{Lexeme, Token, lexemes};
 use super::tree::{Quantity, Written};
 use crate::error::QueryError;
 
-/// The longest query, as in Loki.
+/// The maximum length of a query, as in Loki.
 const MAX_QUERY_BYTES: usize = 128 << 10;
 /// How deep parentheses and operands may nest.
 const MAX_NESTING: usize = 100;

@@ -196,7 +196,8 @@ impl Grouping {
         format!(" {keyword} ({})", self.names.join(comma))
     }
 
-    /// Formats the grouping, or returns an empty string if it is the default of a vector aggregation.
+    /// Formats the grouping. Returns an empty string for `by ()`, which is the default grouping of a vector
+    /// aggregation.
     fn show_unless_default(&self, comma: &str) -> String {
         if self.is_without || !self.names.is_empty() {
             self.show(comma)

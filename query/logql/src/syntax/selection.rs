@@ -159,7 +159,8 @@ impl Parser<'_> {
         })
     }
 
-    /// `label="expression"` or `label`, any number of times.
+    /// Parses a comma-separated list, which may be empty, of `label="expression"` or `label`. Returns each label with
+    /// its expression, which defaults to the label's name.
     fn extractions(&mut self) -> Parsed<Vec<(String, String)>> {
         if *self.peek() != Token::Word {
             return Ok(Vec::new());

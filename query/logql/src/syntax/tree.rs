@@ -113,7 +113,8 @@ pub(crate) enum TextTest {
     Ip(IpRange),
 }
 
-/// `|= anywhere("text")`: the stored text of a line, a label or structured metadata contains a text, in any case.
+/// The filter `|= anywhere("text")`. It searches for the text, ignoring case, in a line's stored text, its labels and
+/// its structured metadata.
 #[derive(Debug, Clone)]
 pub(crate) struct Anywhere {
     pub(crate) is_negated: bool,

@@ -19,7 +19,7 @@ const NAMES: &str = "__line__ __timestamp__ ToLower ToUpper Replace Trim TrimLef
     duration_seconds float64 floor fromJson hasPrefix hasSuffix indent int lower max maxf min minf mod mul mulf nindent \
     now regexReplaceAll regexReplaceAllLiteral repeat replace round sub subf substr title toDate toDateInZone trim \
     trimAll trimPrefix trimSuffix trunc unixEpoch unixEpochMillis unixEpochNanos unixToTime upper urldecode urlencode";
-/// At worst, a byte of JSON becomes this many bytes of values.
+/// The maximum number of bytes of memory that one byte of JSON takes after it is parsed into values.
 const JSON_GROWTH: usize = 24;
 
 /// The functions for one line.

@@ -80,7 +80,7 @@ fn decimals(value: f64) -> usize {
 }
 
 /// Rounds a result to `decimals` decimal places. Loki uses decimal arithmetic, in which 0.1 + 0.2 is exactly 0.3.
-/// Rounding to the number of places that the exact result has gives the same value.
+/// Rounding a float to the number of decimal places of the exact result gives the same value as Loki.
 fn rounded(value: f64, decimals: usize) -> f64 {
     format!("{value:.decimals$}").parse().unwrap_or(value)
 }
@@ -89,7 +89,8 @@ fn add(left: f64, right: f64) -> f64 {
     rounded(left + right, decimals(left).max(decimals(right)))
 }
 
-/// Divides in decimal, unless the numbers have too many digits.
+/// Divides with decimal arithmetic, as Loki does. Falls back to floating-point division if the numbers have too many
+/// digits for an `i128`.
 fn divide(left: f64, right: f64) -> f64 {
     let shift = decimals(left).max(decimals(right));
     let digits = |value: f64, zeros: usize| {

@@ -14,8 +14,8 @@ fn size(number: i64) -> usize {
     usize::try_from(number).unwrap_or(0)
 }
 
-/// Returns an upper bound of the bytes that a call adds to its text. It covers the functions whose result may be much
-/// longer than their arguments.
+/// Returns an upper bound on the number of bytes that a call adds to its text argument. Only functions whose result may
+/// be much longer than their arguments are considered. For all others, it returns 0.
 pub(super) fn growth_bytes(name: &str, arguments: &[Value]) -> usize {
     match (name, arguments) {
         ("repeat", [Int(count), Text(text)]) => size(*count).saturating_mul(text.len()),

@@ -24,7 +24,8 @@ pub(crate) enum JsonError {
     Depth,
 }
 
-/// How deep objects are flattened into labels. Each level reads its text once more.
+/// The maximum depth to which nested objects are flattened into labels. The text of an object is scanned once for each
+/// level of nesting.
 pub(crate) const MAX_DEPTH: usize = 64;
 
 /// A value as it is written.
@@ -143,7 +144,8 @@ impl<'a> Members<'a> {
     }
 }
 
-/// The value at the end of a path. `buffer` is for keys with escapes.
+/// Returns the value at a path. Returns `None` if there is no such value, or if the JSON before it is malformed.
+/// `buffer` is scratch space for unescaping keys.
 pub(crate) fn find<'a>(text: &'a str, path: &[Step], buffer: &mut Vec<u8>) -> Option<Json<'a>> {
     path.iter().try_fold(Json::Object(text), |value, step| {
         let (Json::Object(text) | Json::Array(text)) = value else {

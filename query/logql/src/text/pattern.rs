@@ -87,7 +87,8 @@ impl Pattern {
         [self.start.as_str()].into_iter().chain(ends)
     }
 
-    /// Visits names and values. A capture whose end is missing takes the rest of the line.
+    /// Calls `visit` with the name and the value of each named capture in `line`. If the literal after a capture isn't
+    /// found, that capture takes the rest of the line, and the later captures are skipped.
     pub(crate) fn extract(&self, line: &str, mut visit: impl FnMut(&str, &str)) {
         let Some(mut rest) = line.strip_prefix(&self.start).filter(|_| !line.is_empty()) else {
             return;

@@ -1,4 +1,4 @@
-//! Numbers, durations and sizes. Errors have the words that Loki shows in `__error_details__`.
+//! Parses numbers, durations and sizes. The error messages are those that Loki shows in `__error_details__`.
 
 use quorate_series::go_duration::{self, DurationError, split_while};
 use quorate_series::quote::quote;

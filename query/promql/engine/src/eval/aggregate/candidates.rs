@@ -1,9 +1,9 @@
 //! Finds the samples of one shard that can change the result of `topk`, `bottomk`, `limitk` or `absent`.
 //!
-//! The shard runs the selection over its own series, in the order of their labels. It keeps each sample that enters a
-//! heap, even if a later sample evicts it. A sample that doesn't enter the shard's heap wouldn't enter the heap of all
-//! series either. So the querying node goes through the same heap states as if it had all series, and breaks ties in
-//! the same way.
+//! These operators keep the best samples of each group and step in a heap. The shard runs the same selection over its
+//! own series, in the order of their labels. It keeps each sample that enters a heap, even if a later sample evicts it.
+//! A sample that doesn't enter the shard's heap wouldn't enter the heap of all series either. So the querying node goes
+//! through the same heap states as if it had all series, and breaks ties in the same way.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -35,7 +35,7 @@ impl<'q> Candidates<'q> {
         }
     }
 
-    /// Removes the samples of the next series that can't change the result.
+    /// Removes from `column`, which holds the next series, the samples that can't change the result.
     pub(in crate::eval) fn prune(
         &mut self,
         labels: &Labels,

@@ -16,7 +16,8 @@ use crate::eval::vector::{Ready, Vector};
 use crate::parse::quote;
 use crate::value::EvalError;
 
-/// Evaluates `count_values("label", vector)`. The series of the result depend on all values, so all are read first.
+/// Evaluates `count_values("label", vector)`. The whole input is read first, because its values decide which series the
+/// result has.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q AggregateExpr,

@@ -18,7 +18,7 @@ use crate::value::EvalError;
 /// What an aggregation does with histograms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum OnHistograms {
-    /// The aggregation leaves histograms out, and adds an info that names it.
+    /// The aggregation ignores histograms, and adds an info annotation that names this operator.
     Ignore(AggregateOp),
     /// The aggregation doesn't look at values, so histograms count like numbers.
     TakeAlike,
@@ -160,7 +160,7 @@ impl Fold for Largest {
     }
 }
 
-/// Welford's running mean and sum of squared distances, without compensation, as Prometheus has it.
+/// Welford's running mean and sum of squared distances. As in Prometheus, it doesn't use Kahan compensation.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct Welford {
     count: f64,
@@ -255,7 +255,7 @@ struct Folded<'q, F: Fold> {
 }
 
 pub(super) struct Group<'q, F: Fold> {
-    /// The states of the steps that have a number.
+    /// The state at each step at which the group has a float. For `TakeAlike`, a histogram counts as a float.
     pub(super) states: Sparse<F::State>,
     histograms: Option<Box<GroupHistograms<'q>>>,
     /// The steps at which one of the group's series loses the metric's name, type and unit.
@@ -290,7 +290,7 @@ impl<'q, F: Fold> Group<'q, F> {
         }
     }
 
-    /// Accounts for the steps that were added.
+    /// Charges the memory of the newly added steps to the query's budget.
     pub(super) fn account(&mut self) -> Result<(), EvalError> {
         self.nameless.account(&mut self.charge)?;
         self.states.account_as_samples(&mut self.charge)
@@ -397,7 +397,7 @@ impl<'q, F: Fold> Columns<'q> for Folded<'q, F> {
     }
 }
 
-/// The results of groups that are complete.
+/// Yields the result of each group, after all series have been aggregated.
 pub(super) struct Results<'q, F: Fold>(pub(super) std::vec::IntoIter<Group<'q, F>>);
 
 impl<'q, F: Fold> Columns<'q> for Results<'q, F> {

@@ -62,7 +62,8 @@ impl Total {
 
 /// The histograms of one step.
 struct AtStep {
-    /// The combined histogram. `None` if numbers came first, or if the histograms can't be added.
+    /// The combined histogram. `None` if the step already had a float when its first histogram arrived, or if the
+    /// histograms can't be added.
     total: Option<Total>,
     /// Whether the step has histograms with exponential buckets and others with custom buckets.
     incompatible: bool,
