@@ -1,4 +1,4 @@
-//! Columns of selected series, computed by several threads.
+//! Computes the columns of selected series on several threads.
 //!
 //! Series don't depend on one another until they are aggregated or joined. Aggregations and joins take them in a fixed
 //! order, whichever thread computed them, so an answer is the same with any number of threads.
@@ -78,11 +78,11 @@ impl<'q> SeriesBatch<'q> {
 }
 
 impl<'q, W: Worker<'q>> Ahead<'q, W> {
-    /// The columns that `worker` makes of the selected series.
+    /// Creates a stream of the columns that `worker` computes from the selected series.
     pub(super) fn new(ctx: &'q Context<'q>, selected: Selected<'q>, worker: W) -> Ahead<'q, W> {
         let (cursors, charge) = selected.into_cursors();
         let mut workers = vec![worker];
-        // A worker takes little memory until it is used.
+        // Create the workers of all threads now. That is cheap, because a worker takes little memory until it is used.
         while workers.len() < ctx.options.threads.min(cursors.len()) {
             workers.push(workers[0].another());
         }
@@ -98,7 +98,8 @@ impl<'q, W: Worker<'q>> Ahead<'q, W> {
         }
     }
 
-    /// Computes the next series on all threads, if enough work is left.
+    /// Computes the columns of the next several series on all threads, and puts them into `ready`. Does nothing if
+    /// there is too little work or too little memory for that.
     fn compute_ahead(&mut self, steps: usize) -> Result<(), EvalError> {
         let threads = self.workers.len();
         let left = self.cursors.len();

@@ -34,7 +34,8 @@ pub(super) fn sort_over_range(ctx: &Context<'_>, span: Span) {
     ctx.warn(message.to_owned(), span);
 }
 
-/// Adds an info about a rate over a metric whose name is not a counter's.
+/// Adds an info that a rate is taken of a metric that may not be a counter, if the metric name `name` doesn't end like
+/// the name of a counter.
 pub(super) fn possible_non_counter(ctx: &Context<'_>, name: &str, span: Span) {
     if !name.is_empty() && !COUNTER_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
         let name = quote(name.as_bytes());
@@ -44,7 +45,8 @@ pub(super) fn possible_non_counter(ctx: &Context<'_>, name: &str, span: Span) {
     }
 }
 
-/// Adds an info that the argument of `call` should be a rate, if `name` has the suffix of a counter.
+/// Adds an info that the argument of `call` should be a rate, if the metric name `name` ends like the name of a
+/// counter.
 pub(super) fn possible_counter(ctx: &Context<'_>, call: &Call, name: &str) {
     if COUNTER_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
         let function = call.func.name;
@@ -56,7 +58,7 @@ pub(super) fn possible_counter(ctx: &Context<'_>, call: &Call, name: &str) {
     }
 }
 
-/// The description of native histograms in the info of [`left_out`].
+/// The text to pass to [`left_out`] as `what` if a function has skipped native histograms.
 pub(super) const HISTOGRAMS: &str = "native histograms; apply histogram_quantile or histogram_count first";
 
 /// Adds an info that a function has skipped some of its input, which `what` describes.
@@ -176,8 +178,8 @@ pub(super) fn custom_bounds_reconciled(ctx: &Context<'_>, operation: HistogramOp
     );
 }
 
-/// Warns that two histograms have conflicting hints: one says that there was a counter reset, and the other that there
-/// was none.
+/// Warns that two histograms have conflicting hints: one says that there was a counter reset, and the other says that
+/// there was no reset.
 pub(super) fn counter_reset_collision(ctx: &Context<'_>, operation: HistogramOperation, span: Span) {
     let operation = operation.as_str();
     ctx.warn(

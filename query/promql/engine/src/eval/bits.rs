@@ -108,7 +108,7 @@ impl Bits {
         self.words[word]
     }
 
-    /// The words that have members, in order: their numbers and their masks.
+    /// Returns the index and the mask of each word that has members, in order.
     #[inline]
     pub(super) fn words(&self) -> impl DoubleEndedIterator<Item = (usize, u64)> + '_ {
         let words = self.used().zip(self.words[self.used()].iter().copied());

@@ -135,7 +135,8 @@ impl<'q> Column<'q> {
         }
     }
 
-    /// Sets each of `steps`, in order, to the number that `at` returns, if any. The steps must have no samples yet.
+    /// Sets each of `steps`, in order, to the number that `at` returns for it. A step for which `at` returns `None`
+    /// stays empty. The steps must have no samples yet.
     #[inline(always)]
     pub(super) fn fill(&mut self, mut steps: Range<usize>, mut at: impl FnMut(usize) -> Option<f64>) {
         while !steps.is_empty() {
@@ -152,7 +153,8 @@ impl<'q> Column<'q> {
         }
     }
 
-    /// Marks adjacent empty steps of one word as having numbers, and returns their values for the caller to write.
+    /// Marks the steps of `run` as having numbers, and returns their values for the caller to write. The steps must
+    /// have no samples yet, and must lie within one word of 64 steps.
     #[inline]
     pub(super) fn add_run(&mut self, run: Range<usize>) -> &mut [f64] {
         self.present.add(run.start / 64, mask_of(&run));
@@ -233,7 +235,8 @@ impl<'q> Column<'q> {
             .map(|step| (step, self.values[step]))
     }
 
-    /// Gives `f` the samples that are numbers, in order, as runs of adjacent steps of one word.
+    /// Calls `f` with the samples that are numbers, in order. Each call gets a run of adjacent steps within one word of
+    /// 64 steps, and their values.
     #[inline]
     pub(super) fn for_each_run(&self, mut f: impl FnMut(Range<usize>, &[f64])) {
         for (word, mut mask) in self.present.words() {
@@ -262,7 +265,8 @@ impl<'q> Column<'q> {
         }
     }
 
-    /// Replaces each number, or removes the sample. Histograms are removed.
+    /// Replaces each number with the result of `f`, or removes the sample if `f` returns `None`. Histograms are
+    /// removed.
     pub(super) fn filter_map(&mut self, mut f: impl FnMut(usize, f64) -> Option<f64>) {
         self.drop_histograms();
         for word in self.present.used() {
@@ -281,7 +285,8 @@ impl<'q> Column<'q> {
         self.present.iter().for_each(|step| self.values[step] = f(step));
     }
 
-    /// Replaces each histogram, or removes it. Numbers stay if `keep_numbers`.
+    /// Replaces each histogram with the result of `f`, or removes the sample if `f` returns `None`. Numbers are removed
+    /// unless `keep_numbers` is true.
     pub(super) fn map_histograms(
         &mut self,
         keep_numbers: bool,

@@ -1,4 +1,4 @@
-//! What all parts of one evaluation share, on all its threads: the source, the limits, the annotations.
+//! The state that all operators and threads of one evaluation share: the source, the limits and the annotations.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -22,10 +22,11 @@ use crate::value::{Annotation, EvalError, EvalOptions, EvalStats};
 /// The amount of work, in samples read, between two checks for cancellation.
 const WORK_BETWEEN_ABORT_CHECKS: u64 = 4096;
 
-/// The maximum number of distinct warnings that are kept, and likewise of infos. The HTTP API shows ten of each.
+/// The maximum number of distinct warnings that are kept, and likewise of infos. Annotations that count their
+/// occurrences have a separate limit of the same size. The HTTP API shows ten warnings and ten infos.
 const MAX_ANNOTATIONS: usize = 1000;
 
-/// What to do with an expression that is written several times.
+/// What to do with a subexpression that occurs several times in a query.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Repeats {
     /// Evaluate it once and cache the result.
@@ -49,7 +50,7 @@ pub(super) struct Context<'q> {
     pub(super) start_ms: i64,
     /// Last step of the whole query, Unix milliseconds.
     pub(super) end_ms: i64,
-    /// Distance of the whole query's steps, milliseconds; 0 for an instant query.
+    /// The distance between the steps of the whole query, in milliseconds. It is 0 for an instant query.
     pub(super) step_ms: i64,
     /// See [`EvalOptions::fixed_order`].
     pub(super) fixed_order: bool,
@@ -60,7 +61,7 @@ pub(super) struct Context<'q> {
     pub(super) repeated: RepeatCache<'q>,
     /// Selectors whose histograms are used only for their count and sum.
     totals_only: Vec<&'q VectorSelector>,
-    /// The parts that the source may evaluate, by the addresses of their expressions.
+    /// The subexpressions that may be pushed down to the source (*parts*), keyed by the address of their `Expr`.
     parts: HashMap<usize, PushedExpr<'q>>,
     /// Selectors for which the query needs only some labels of the series.
     grouped: Vec<Grouped<'q>>,
@@ -173,7 +174,7 @@ impl<'q> Context<'q> {
         found.map(|grouped| grouped.by)
     }
 
-    /// The part that the source may evaluate for an expression.
+    /// Returns the part for `expr`, if the expression may be pushed down to the source.
     pub(super) fn part(&self, expr: &Expr) -> Option<PushedExpr<'q>> {
         self.parts.get(&address(expr.without_parens())).copied()
     }
@@ -294,7 +295,7 @@ struct Annotations(Mutex<AnnotationSet>);
 #[derive(Default)]
 struct AnnotationSet {
     each: BTreeSet<Annotation>,
-    /// Annotations that are reported once with a count of their occurrences, by message.
+    /// The annotations that are reported once with a count of their occurrences, keyed by message.
     counted: BTreeMap<String, Annotation>,
 }
 
@@ -313,8 +314,8 @@ impl Annotations {
             } else {
                 set.counted.insert(annotation.message().to_owned(), annotation);
             }
-            // Drop the annotation that sorts last, so that the result doesn't depend on the order in which threads add
-            // annotations.
+            // If there are too many annotations, drop the one that sorts last, so that the result doesn't depend on the
+            // order in which threads add annotations.
             if set.each.len() > MAX_ANNOTATIONS {
                 set.each.pop_last();
             }

@@ -1,9 +1,10 @@
-//! Finds windows without searching. Most series are sampled evenly, and most steps are a multiple of that interval.
-//! Each window is then the previous one shifted by a fixed number of samples.
+//! Finds the samples in each step's window without searching. Most series are sampled at a constant interval, and the
+//! step of most queries is a multiple of that interval. Each window is then the previous one shifted by a fixed number
+//! of samples.
 
 /// Follows the windows of one series over stretches of evenly spaced samples.
 pub(super) struct Even {
-    /// By how much a window moves from step to step.
+    /// The time by which the window moves from one step to the next.
     step_ms: i64,
     /// The index of the last sample in the current stretch.
     last: usize,

@@ -1,11 +1,11 @@
-//! The times of an evaluation.
+//! The times at which an expression is evaluated.
 
 use std::ops::Range;
 
 use crate::value::{EvalError, LimitKind};
 
-/// A series is searched for gaps if it has more than this many steps per sample. For denser series, the search costs
-/// more than it saves.
+/// A series is searched for gaps, whose steps can be skipped, if it has more than this many steps per sample. For
+/// denser series, the search costs more than it saves.
 const STEPS_PER_SAMPLE_WITH_GAPS: usize = 8;
 
 /// Evenly spaced steps. There may be none.
@@ -61,8 +61,9 @@ impl Grid {
         })
     }
 
-    /// Returns `count` steps from `start_ms` on, in Unix milliseconds. Returns `None` if their distance isn't positive,
-    /// or if the last step is about `i64::MAX / 2` or more from the epoch.
+    /// Returns a grid of `count` steps from `start_ms` on, in Unix milliseconds. Returns `None` if `step_ms` is
+    /// negative, if it is 0 and there are several steps, or if the last step is about `i64::MAX / 2` or more from the
+    /// epoch.
     pub(super) fn of(start_ms: i64, step_ms: i64, count: usize) -> Option<Grid> {
         let steps = i64::try_from(count.saturating_sub(1)).ok()?;
         let is_valid = step_ms >= 0 && (steps == 0 || step_ms > 0);
@@ -92,7 +93,8 @@ impl Grid {
                 count: 0,
             });
         };
-        // The first multiple after `before`, found as Prometheus does: its division rounds towards zero.
+        // Find the first multiple of the step after `before`. The division rounds towards zero, as it does in
+        // Prometheus.
         let before = first.saturating_sub(range_ms);
         let mut start_ms = step_ms * (before / step_ms);
         if start_ms <= before {
@@ -138,8 +140,8 @@ impl Grid {
         }
     }
 
-    /// Returns ascending ranges of steps that include every step whose window contains one of `timestamps`. A step's
-    /// window covers less than `back_ms` before the time that the step reads, and at most `ahead_ms` after it.
+    /// Returns ascending ranges of steps that include every step whose window contains one of `timestamps`. If a step
+    /// reads the time `t`, its window lies within `(t - back_ms, t + ahead_ms]`.
     pub(super) fn steps_near(
         self,
         times: Times,

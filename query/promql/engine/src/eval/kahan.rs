@@ -1,4 +1,4 @@
-//! Neumaier's improvement of Kahan's compensated summation, step by step as Prometheus does it.
+//! Neumaier's improvement of Kahan's compensated summation, with the same sequence of operations as in Prometheus.
 
 use std::hint::select_unpredictable;
 
@@ -6,7 +6,7 @@ use std::hint::select_unpredictable;
 #[inline]
 pub(super) fn add(increment: f64, sum: f64, compensation: f64) -> (f64, f64) {
     let total = sum + increment;
-    // Selecting values instead of branching lets the compiler add several steps at a time.
+    // Select values instead of branching, so that the compiler can vectorize the additions of several steps.
     let is_larger = sum.abs() >= increment.abs();
     let larger = select_unpredictable(is_larger, sum, increment);
     let smaller = select_unpredictable(is_larger, increment, sum);
@@ -66,7 +66,7 @@ impl Sum {
 /// incremental mean instead.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct Mean {
-    /// The sum, or the mean once `incremental`.
+    /// The sum of the values, or their mean if `incremental` is set.
     value: f64,
     compensation: f64,
     count: f64,

@@ -16,7 +16,7 @@ pub(super) fn is_metadata(name: &[u8]) -> bool {
     matches!(name, b"__name__" | b"__type__" | b"__unit__")
 }
 
-/// The metric's name, type and unit alone.
+/// Returns only the labels for the metric's name, type and unit.
 pub(super) fn only_metadata(labels: &Labels) -> Labels {
     labels.filter(is_metadata)
 }

@@ -148,7 +148,7 @@ impl Charge<'_> {
         }
     }
 
-    /// Gives back all that was accounted for.
+    /// Releases all memory of this charge, which is empty afterwards.
     pub(super) fn release(&mut self) {
         give_back(&self.memory.bytes, self.bytes);
         give_back(&self.memory.samples, self.samples);
@@ -163,7 +163,7 @@ impl Drop for Charge<'_> {
     }
 }
 
-/// A [`Charge`] that several parts of an evaluation may share.
+/// A [`Charge`] that doesn't borrow from the evaluation, so that several operators can share it.
 #[derive(Debug)]
 pub(super) struct Held {
     memory: Arc<Memory>,

@@ -105,8 +105,8 @@ pub fn eval_range(
     })
 }
 
-/// Computes `value`. A query that exceeds a memory limit while it caches repeated expressions is evaluated again
-/// without the cache.
+/// Runs `value` in a new context. If the query exceeds a limit on samples or memory while it caches repeated
+/// expressions, it is evaluated again without the cache.
 fn evaluate(
     expr: &Expr,
     source: &dyn Source,

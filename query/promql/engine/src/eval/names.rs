@@ -1,9 +1,9 @@
-//! `promql-delayed-name-removal`: metric names are removed from the final result, instead of from the result of each
-//! function.
+//! The feature `promql-delayed-name-removal`: metric names are removed from the final result, instead of from the
+//! result of each function.
 //!
 //! Until then, series keep all their labels, and each series' column says whether it loses the metric's name, type and
-//! unit. After the removal two series may have the same labels. They are merged, unless they have samples at the same
-//! time.
+//! unit. After the removal, two series may have the same labels. They are then merged. If they have samples at the same
+//! time, the query fails.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -51,7 +51,7 @@ pub(super) fn in_order(mut matrix: Vec<MatrixSeries>) -> Result<Vec<MatrixSeries
     Ok(joined)
 }
 
-/// The samples of series with the same labels, by time.
+/// Merges series that have the same labels into one. Fails if two of them have a sample at the same time.
 fn merged(mut same: Vec<MatrixSeries>) -> Result<MatrixSeries, EvalError> {
     if same.len() == 1 {
         return Ok(same.remove(0));

@@ -1,4 +1,5 @@
-//! A series that an operator keeps for later. A [`Column`] has room for all steps, so only a few of those exist at a time.
+//! A compact form for a series that an operator keeps for later. A [`Column`] has room for all steps, so the engine
+//! keeps only a few columns at a time.
 
 use std::sync::Arc;
 

@@ -13,8 +13,8 @@ use crate::value::EvalError;
 /// A callback that receives the series of a part's result, one by one.
 pub(super) type Emit<'e> = &'e mut dyn FnMut(PartSeries) -> Result<(), EvalError>;
 
-/// The error of a source that can't evaluate a part from its own series alone. The caller then reads the series
-/// instead.
+/// The error of a source that can't evaluate a part from its own series alone. The querying node then *gathers* the
+/// series: it reads their samples, and evaluates the part itself.
 #[derive(Debug, thiserror::Error)]
 #[error("the series have to be gathered")]
 pub(super) struct Gather;

@@ -15,8 +15,8 @@ use crate::ast::Expr;
 use crate::part::{PartAnswer, PartRequest, PartSeries, PartSpec};
 use crate::value::EvalError;
 
-/// Pushes an expression down to the source, if it is a part and the source evaluates parts. `None` if the expression
-/// has to be evaluated here.
+/// Pushes an expression down to the source. Returns `None` if the expression has to be evaluated here instead, for
+/// example because it is not a part, the source declines it, or the shards' answers belong to different metrics.
 #[inline(never)] // keeps the stack frames of nested expressions small
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,

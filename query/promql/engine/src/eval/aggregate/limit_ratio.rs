@@ -13,10 +13,10 @@ use crate::eval::scalar::Scalar;
 use crate::eval::vector::{Columns, Unlabelled, Vector};
 use crate::value::EvalError;
 
-/// Evaluates the aggregation. Each series is mapped to a position in [0, 1) by Prometheus's label hash, so that Quorate
-/// and Prometheus select the same series.
+/// Evaluates the aggregation. Each series is mapped to a position between 0 and 1 by Prometheus's label hash, so that
+/// Quorate and Prometheus select the same series.
 ///
-/// A positive `r` selects the positions below `r`. A negative `r` selects the series that `1 + r` would leave out.
+/// A positive `r` selects the positions below `r`. A negative `r` selects the positions from `1 + r` on.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     expr: &'q AggregateExpr,

@@ -1,4 +1,4 @@
-//! Aggregations: series with equal grouping labels become one.
+//! Evaluates aggregations, which combine the series that have equal grouping labels.
 
 mod candidates;
 mod count_values;
@@ -163,7 +163,8 @@ fn group_labels(labels: &Labels, grouping: &Grouping) -> Labels {
     }
 }
 
-/// How many samples of a group are taken, at each step.
+/// The maximum number of samples that are selected from a group, at each step. This is the `k` of `topk`, `bottomk` and
+/// `limitk`.
 enum Limits {
     Same(usize),
     Steps(Vec<usize>),

@@ -19,10 +19,10 @@ use crate::eval::vector::{Mapped, Vector};
 use crate::part::PartSeries;
 use crate::value::EvalError;
 
-/// The maximum count of numbers in one state.
+/// The maximum number of floats in the serialized form of one state.
 const MAX_NUMBERS: usize = 3;
 
-/// A fold whose states can be merged, and sent as numbers.
+/// A fold whose states can be merged, and can be serialized as floats for another node.
 trait Additive: Fold {
     /// How many numbers a state has.
     const NUMBERS: usize;

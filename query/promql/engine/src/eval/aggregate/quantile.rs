@@ -12,7 +12,7 @@ use crate::eval::sparse::across;
 use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
-/// Begins the evaluation. `span` is the position of φ in the query, and `vector_span` that of the vector.
+/// Begins the evaluation. `span` is the position of φ in the query, and `vector_span` is the position of the vector.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     input: Grouped<'q>,
@@ -69,7 +69,8 @@ impl<'q> Quantiles<'q> {
             if column.drop_histograms() {
                 annotate::ignored_in_aggregation(self.ctx, AggregateOp::Quantile, self.span);
             }
-            // Reserve room for just one series at first, because with an identifying label most groups have only one.
+            // Reserve room for just one series at first, because most groups have only one series if the query groups
+            // by a label that identifies a series.
             if columns[group].is_empty() {
                 columns[group].reserve_exact(1);
             }

@@ -1,4 +1,4 @@
-//! Aggregations that pass some samples of each group on: `topk`, `bottomk`, `limitk`.
+//! The aggregations that select some samples of each group: `topk`, `bottomk` and `limitk`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -38,8 +38,8 @@ struct Series {
     nameless: Vec<bool>,
 }
 
-/// Evaluates the selection. The series of the result depend on all values, so all are read first. `span` is the
-/// position of the vector in the query.
+/// Evaluates the selection. The whole input is read first, because its values decide which series the result has.
+/// `span` is the position of the vector in the query.
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
     input: Grouped<'q>,
@@ -111,7 +111,7 @@ pub(super) fn evaluate<'q>(
     by_series(ctx, series, heaps, histograms, charge)
 }
 
-/// Returns the function that says whether one value is worse than another.
+/// Returns a function that says whether its first argument ranks worse than its second. NaN ranks worst.
 pub(super) fn order_of(op: AggregateOp) -> fn(f64, f64) -> bool {
     match op {
         AggregateOp::Topk => |a, b| a.is_nan() || a < b,
@@ -119,7 +119,8 @@ pub(super) fn order_of(op: AggregateOp) -> fn(f64, f64) -> bool {
     }
 }
 
-/// Adds a sample to a heap that has room for it, or in place of a worse one. Returns whether the heap has changed.
+/// Adds a sample to a heap if the heap has fewer than `limit` samples. Otherwise, for `topk` and `bottomk`, the sample
+/// replaces the heap's worst sample if it is better. Returns whether the heap has changed.
 #[inline]
 pub(super) fn offer(
     heap: &mut Heap,
@@ -147,8 +148,8 @@ pub(super) fn offer(
     true
 }
 
-/// Go's `container/heap` `up` from the last element. The algorithm must be the same as Go's, because it decides which
-/// of several equal samples is evicted.
+/// Moves the last element up to its place, like `up` in Go's `container/heap`. The algorithm must be the same as Go's,
+/// because it decides which of several equal samples is evicted.
 fn sift_up(heap: &mut Heap, is_less: fn(f64, f64) -> bool) {
     let mut child = heap.len() - 1;
     while child > 0 {
@@ -161,7 +162,7 @@ fn sift_up(heap: &mut Heap, is_less: fn(f64, f64) -> bool) {
     }
 }
 
-/// Go's `container/heap` `down` from the first element.
+/// Moves the first element down to its place, like `down` in Go's `container/heap`.
 fn sift_down(heap: &mut Heap, is_less: fn(f64, f64) -> bool) {
     let mut parent = 0;
     loop {
@@ -183,7 +184,8 @@ fn sift_down(heap: &mut Heap, is_less: fn(f64, f64) -> bool) {
     }
 }
 
-/// The samples of a single step, each group's best first.
+/// Builds the result of a query with a single step. For `topk` and `bottomk`, the samples of each group are ordered
+/// from best to worst.
 fn ranked<'q>(
     ctx: &'q Context<'q>,
     series: Series,
@@ -212,7 +214,7 @@ fn ranked<'q>(
     Vector::new(&ctx.memory, out_labels, Ready::new(columns))
 }
 
-/// The samples of all steps, by series.
+/// Builds the result of a query with several steps, by collecting the selected samples of each series.
 fn by_series<'q>(
     ctx: &'q Context<'q>,
     series: Series,

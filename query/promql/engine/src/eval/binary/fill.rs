@@ -58,7 +58,8 @@ pub(super) fn evaluate<'q>(
         one.check_unique(column.present(), side, matching)?;
         let group = groups.of(labels, &one, matching)?;
         let filled_labels = signature(labels, matching);
-        // The variant and the output of the previous step.
+        // The variant of the "one" side (see `OneSide`) and the output at the previous step. The output is reused while
+        // the variant stays the same.
         let mut last: Option<(Option<usize>, usize)> = None;
         for step in column.present().iter() {
             let Some(value) = column.cell(step) else { continue };
@@ -147,7 +148,7 @@ impl<'q> Groups<'q> {
     }
 }
 
-/// The results so far.
+/// The *outputs*, which are the series of the result, as computed so far.
 struct Outputs<'q> {
     ctx: &'q Context<'q>,
     operation: Operation<'q>,
@@ -156,13 +157,14 @@ struct Outputs<'q> {
     ids: HashMap<Labels, usize>,
     labels: Vec<Labels>,
     columns: Vec<Packed<'q>>,
-    /// For each result, the group of its first pair, and the steps at which a pair of that group matched.
+    /// For each output, the match group of its first pair of series, and the steps at which a pair of that group
+    /// matched.
     matched: Vec<(usize, SparseSet)>,
     charge: Charge<'q>,
 }
 
 impl Outputs<'_> {
-    /// Returns the output for two series of a group, and adds it if it is new.
+    /// Returns the number of the output to which a pair of series contributes. Adds the output if it is new.
     fn of(&mut self, group: usize, many: &Labels, one: &Labels) -> Result<usize, EvalError> {
         let labels = result_labels(many, one, self.operation, self.matching);
         if let Some(id) = self.ids.get(&labels) {

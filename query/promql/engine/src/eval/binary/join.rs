@@ -1,4 +1,6 @@
 //! Arithmetic and comparisons between the matching series of two vectors.
+//!
+//! A *group* is all series that have the same values for the matching labels. An *output* is a series of the result.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -98,11 +100,13 @@ fn matched_steps<'q>(
 /// The pairs of matching series, and the output of each. An output may get samples from several pairs, at different
 /// steps.
 struct Pairs<'q> {
-    /// The outputs' labels, in the order in which they are complete.
+    /// The labels of the outputs. The outputs are ordered by the last "many" series that contributes to them, so they
+    /// become complete in this order.
     labels: Vec<Labels>,
     /// For each output, the last "many" series that adds to it.
     last_many: Vec<usize>,
-    /// For each "many" series, the outputs of its pairs, in the order of its group's variants.
+    /// For each "many" series, the outputs of its pairs. The series forms one pair with each variant (see `OneSide`) of
+    /// its group, in the order of the variants.
     outputs: Vec<Vec<usize>>,
     _charge: Charge<'q>,
 }
@@ -168,7 +172,7 @@ impl<'q> Pairs<'q> {
     }
 }
 
-/// Returns the labels of the result of two series.
+/// Returns the labels of the output for a series of the "many" side and a series of the "one" side.
 pub(super) fn result_labels(
     many: &Labels,
     one: &Labels,
@@ -260,8 +264,9 @@ impl<'q> Columns<'q> for Join<'q> {
 }
 
 impl<'q> Join<'q> {
-    /// Reads the "many" series up to the number `end`, exclusive. Their results for the next output go to `out`. Chains
-    /// of operators recurse here, so all other work is in functions with their own stack frames.
+    /// Reads the "many" series up to the number `end`, exclusive. Their results for the next output go to `out`. A
+    /// chain of operators recurses through this function, so all other work is in separate functions to keep this stack
+    /// frame small.
     fn take_until(&mut self, end: usize, out: &mut Column<'q>) -> Result<(), EvalError> {
         self.one.read(out.len())?;
         let mut scratch = match self.scratch.take() {
@@ -394,7 +399,8 @@ fn apply(
 struct Output<'q> {
     /// The samples that were computed for the output before it was requested.
     samples: Option<Packed<'q>>,
-    /// The group of the first pair. The other pairs usually belong to it too.
+    /// The group of the first pair that contributed to the output. The output's other pairs usually belong to the same
+    /// group.
     began_by: usize,
     /// The steps at which a pair of that group matched.
     matched: SparseSet,

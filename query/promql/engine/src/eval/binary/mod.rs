@@ -23,8 +23,9 @@ use super::vector::{Mapped, Vector};
 use crate::ast::{BinaryExpr, ValueType, VectorMatching};
 use crate::value::EvalError;
 
-/// A join that exceeds both this many pairs and [`MAX_PAIRS_PER_SERIES`] is evaluated by `fill`, which reads the
-/// samples first.
+/// A join is evaluated by the module `fill` if it has more than this many pairs in total, and more than
+/// [`MAX_PAIRS_PER_SERIES`] pairs per "many" series on average. `fill` reads the samples first, and builds labels only
+/// for pairs that have samples.
 ///
 /// [`join`] instead builds the labels of every matching pair of a "many" series and a variant (see `OneSide`) before it
 /// reads any samples. That is wasteful for short-lived series, because most of their pairs never overlap in time.
@@ -99,7 +100,7 @@ fn signature(labels: &Labels, matching: &VectorMatching) -> Labels {
     }
 }
 
-/// A vector and a scalar.
+/// Evaluates an operator between a vector and a scalar.
 #[inline(never)]
 fn with_scalar<'q>(
     ctx: &'q Context<'q>,

@@ -150,8 +150,8 @@ impl<'q> OneSide<'q> {
                 let (slot, is_owned) = owners.slot(step);
                 let owner = std::mem::replace(slot, series);
                 if is_owned {
-                    // The conflict is an error only if the other side has a sample on some shard. Only the querying
-                    // node can know that, so give up the push-down.
+                    // The conflict is an error only if the other side has a sample at this step, possibly on another
+                    // shard. Only the querying node can know that, so give up the push-down.
                     if self.ctx.is_partial {
                         return Err(gather());
                     }

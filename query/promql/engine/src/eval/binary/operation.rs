@@ -33,7 +33,8 @@ impl<'q> Operation<'q> {
         })
     }
 
-    /// Applies the operator to two numbers. A comparison that holds keeps the left value.
+    /// Applies the operator to two numbers. A comparison without `bool` returns the left value if it holds, and `None`
+    /// otherwise. A trim operator needs a histogram, so it returns `None` and adds an annotation.
     #[inline]
     pub(super) fn apply(self, lhs: f64, rhs: f64) -> Option<f64> {
         match self.operator {
@@ -63,13 +64,14 @@ impl<'q> Operation<'q> {
     }
 
     /// Whether the result of an operator on two vectors is marked to lose the metric's name, type and unit in the final
-    /// result. A filtering comparison doesn't set the mark, so its result keeps these labels.
+    /// result. That is the case for a comparison with `bool`, if the removal of names is delayed. A filtering
+    /// comparison doesn't set the mark, so its result keeps these labels.
     pub(super) fn loses_metadata(self) -> bool {
         self.returns_bool && self.ctx.options.delayed_name_removal
     }
 
-    /// Applies the operator to samples that may be histograms. If it doesn't apply to them, returns `None` and adds an
-    /// annotation.
+    /// Applies the operator to samples that may be histograms. Returns `None` if a comparison filters the sample out.
+    /// Also returns `None`, and adds an annotation, if the operator doesn't apply to these samples.
     pub(super) fn apply_cells(self, lhs: &Cell, rhs: &Cell) -> Option<Cell> {
         match (lhs, rhs) {
             (Cell::Number(lhs), Cell::Number(rhs)) => self.apply(*lhs, *rhs).map(Cell::Number),

@@ -74,7 +74,8 @@ pub(super) fn evaluate<'q>(
     }
 }
 
-/// For each signature, at which steps a series with it has a sample.
+/// For each signature (the values of the matching labels), the steps at which a series with that signature has a
+/// sample.
 struct Presence<'q> {
     steps_of: Vec<SparseSet>,
     charge: Charge<'q>,
@@ -107,7 +108,8 @@ struct Sides<'q> {
     next: usize,
 }
 
-/// `and`, `unless`: the left side's samples at steps where the right side has, or hasn't, a match.
+/// Evaluates `and` and `unless`. Keeps the left side's samples at the steps where the right side has a match (`and`) or
+/// has no match (`unless`).
 struct Filter<'q> {
     sides: Sides<'q>,
     keep_matched: bool,

@@ -124,8 +124,8 @@ fn at_points<'a>(
     Ok(all)
 }
 
-/// The values of series at the steps. The series arrive nearly in order, so sorting them once takes far fewer label
-/// comparisons than a tree would.
+/// The values of series at the steps. The series are kept in a vector and sorted at the end. They arrive nearly in
+/// order, so that takes far fewer label comparisons than a `BTreeMap` would.
 #[derive(Default)]
 struct Observed<'a> {
     series: Vec<(Labels, Packed<'a>)>,
@@ -148,7 +148,7 @@ impl<'a> Observed<'a> {
     }
 }
 
-/// A call, and the evaluation that its results belong to.
+/// Computes the results of one call. `ctx` is the context of the query that contains the call.
 struct Results<'q> {
     ctx: &'q Context<'q>,
     call: &'q Call,

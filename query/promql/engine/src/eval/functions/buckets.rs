@@ -13,7 +13,7 @@ pub(super) struct Bucket {
     pub(super) count: f64,
 }
 
-/// The counts that had to be raised so that they don't decrease from bucket to bucket.
+/// A summary of the bucket counts that had to be raised, so that the counts don't decrease from bucket to bucket.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Forced {
     /// The bound of the lowest bucket that was raised.
@@ -129,8 +129,9 @@ fn sort_and_merge(buckets: &mut Vec<Bucket>) -> bool {
     true
 }
 
-/// Raises each count that is lower than the count of the previous bucket. Tiny differences in either direction are
-/// rounding errors, and get no annotation.
+/// Raises each count that is lower than the count of the previous bucket, and returns a summary of these changes. A
+/// count that differs from the previous one only by a rounding error, in either direction, is set to the previous count
+/// without being reported.
 fn force_monotonic(buckets: &mut [Bucket]) -> Option<Forced> {
     let mut forced: Option<Forced> = None;
     let mut previous = buckets.first()?.count;

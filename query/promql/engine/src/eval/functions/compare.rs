@@ -54,7 +54,7 @@ impl<'q> Numbers<'q> {
             .collect()
     }
 
-    /// The samples of a window, if it has any, with their times relative to its end.
+    /// Returns the samples of a window, or `None` if it has none. The origin of their times is the window's end.
     fn window(&self, (start_ms, end_ms): (i64, i64)) -> Option<Samples<'_>> {
         let after = |bound_ms: i64| self.times_ms.partition_point(|time_ms| *time_ms <= bound_ms);
         let range = after(start_ms)..after(end_ms);
@@ -78,8 +78,8 @@ pub(super) fn outliers<'q>(
     let _charge = ctx.memory.charge(all.len() * 2 * size_of::<Shape>(), 0)?;
     let columns = all.iter().map(|_| Packed::new(&ctx.memory, false));
     let mut columns = columns.collect::<Result<Vec<_>, _>>()?;
-    // With many series, only some are used as peers, and their order decides which. So the series are sorted by labels,
-    // which makes a step's result independent of the query's other steps.
+    // With many series, each series is compared with only some of the others, and the order of the series decides
+    // which. So the series are sorted by labels, which makes a step's result independent of the query's other steps.
     let mut order: Vec<usize> = (0..all.len()).collect();
     order.order_by_key(|series| &input.labels[*series]);
     let mut is_complete = true;
@@ -113,8 +113,8 @@ pub(super) fn outliers<'q>(
 }
 
 /// Evaluates `covariance_over_time(a, b)` and `correlation_over_time(a, b)`. A series of `a` is paired with the series
-/// of `b` that has the same labels, ignoring the metric name. If there is none, it is paired with the only series of
-/// `b` that has samples in the window.
+/// of `b` that has the same labels, ignoring the metric name. If there is no such series, but exactly one series of `b`
+/// has samples in the window, that series is used instead.
 #[inline(never)]
 pub(super) fn pairs<'q>(
     ctx: &'q Context<'q>,

@@ -183,12 +183,13 @@ struct Quantiles<'q> {
     /// For each result, the index of its φ argument and the value of φ that the result is for. `None` stands for any
     /// value.
     outputs: Vec<(usize, Option<f64>)>,
-    /// The counts that had to be raised to be monotonic, by metric name.
+    /// For each metric name, a summary of the bucket counts that had to be raised to be monotonic.
     forced: BTreeMap<String, ForcedMonotonicity>,
 }
 
 impl Quantiles<'_> {
-    /// The φ of a result, if it has one at this step.
+    /// Returns the φ of a result at this step. Returns `None` if the result is for another value of φ than its argument
+    /// has at this step.
     fn phi(&self, step: usize, output: usize) -> Option<f64> {
         let (arg, only) = self.outputs[output];
         let phi = self.phis[arg].get(step);
@@ -382,7 +383,8 @@ impl<'q, F: OfHistogram> Columns<'q> for Histograms<'q, F> {
             out.clear();
             self.current = std::mem::take(&mut self.pending[histogram]);
         }
-        // Prometheus has already dropped the name here, unless name removal is delayed.
+        // Get the metric name for annotations. It is empty unless name removal is delayed, because Prometheus has
+        // already dropped the name at this point.
         let name = if self.ctx.options.delayed_name_removal {
             metric_name(&self.labels[histogram])
         } else {

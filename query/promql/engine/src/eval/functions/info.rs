@@ -24,7 +24,8 @@ const IDENTIFYING: [&str; 2] = ["instance", "job"];
 /// The name of the info metric that is used if the query names none.
 const TARGET_INFO: &str = "target_info";
 
-/// Evaluates the function. Which info series is current changes with time, so all of them are read first.
+/// Evaluates the function. All info series are read first, because the info series that applies to a series can change
+/// from step to step.
 #[inline(never)]
 pub(super) fn evaluate<'q>(
     ctx: &'q Context<'q>,
@@ -149,7 +150,8 @@ impl<'q> InfoSelector<'q> {
         self.names.iter().all(|matcher| matcher.matches(name))
     }
 
-    /// Whether a series without info series is kept.
+    /// Whether a series stays in the result even if no info series describes it. That is the case if all matchers of
+    /// the labels to add accept the empty value.
     fn accepts_nothing(&self) -> bool {
         self.data
             .values()
@@ -216,7 +218,7 @@ fn name_matcher(op: MatchOp, value: &str) -> Result<Matcher, EvalError> {
 /// The info series. Those that have the same name and describe the same series form a group.
 struct Infos<'q> {
     labels: Vec<Labels>,
-    /// The groups, by their identifying labels.
+    /// The indexes of the groups, keyed by their identifying labels.
     by_identity: HashMap<Labels, Vec<usize>>,
     /// For each group and step: the index of the series with the newest sample, and the time of that sample.
     current: Vec<Sparse<(usize, i64)>>,

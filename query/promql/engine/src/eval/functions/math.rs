@@ -44,8 +44,8 @@ pub(super) fn of_one_number(function: NumberFunction) -> fn(f64) -> f64 {
     }
 }
 
-/// From this value on, sqrt(x² + 1) and sqrt(x² - 1) round to x. Larger values get their own formula, because the
-/// standard library adds the root to x, which can overflow.
+/// From this value on, sqrt(x² + 1) and sqrt(x² - 1) round to x. `asinh` and `acosh` use a separate formula for larger
+/// values, because the standard library computes x + sqrt(x² ± 1), which can overflow.
 const ROOT_IS_ITSELF: f64 = 268_435_456.0;
 
 fn asinh(value: f64) -> f64 {

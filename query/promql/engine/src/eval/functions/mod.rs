@@ -1,4 +1,5 @@
-//! The functions that return vectors, except for the functions of range vectors.
+//! Evaluates the calls of functions that return vectors. Most functions of range vectors are implemented in the module
+//! `range`.
 
 mod absent;
 mod baseline;

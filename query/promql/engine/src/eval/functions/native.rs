@@ -36,8 +36,8 @@ fn variance(histogram: &Histogram) -> f64 {
     squares.total() / histogram.count
 }
 
-/// Clamps a bucket that spans zero, if the histogram has only positive or only negative buckets: the bound on the empty
-/// side becomes zero. Custom buckets all count as positive.
+/// Adjusts a bucket that spans zero. If the histogram has only positive buckets, the lower bound becomes zero. If it
+/// has only negative buckets, the upper bound becomes zero. Custom buckets all count as positive.
 fn one_sided(histogram: &Histogram, mut bucket: Bucket) -> Bucket {
     if histogram.negative_buckets.is_empty() && !histogram.positive_buckets.is_empty() {
         bucket.lower = 0.0;

@@ -19,7 +19,8 @@ use crate::source::Source;
 use crate::value::{Abort, EvalError, EvalOptions, LimitKind};
 
 /// Evaluates a part of `query` over the series of one source, and passes the result to `emit`, series by series.
-/// Returns `None` if the source can't answer alone; the emitted series must then be discarded.
+/// Returns `None` if the part can't be evaluated from this source's series alone, or if a part with a join fails with
+/// an execution error. The emitted series must then be discarded.
 pub fn eval_part(
     query: &Expr,
     spec: &PartSpec,
@@ -87,7 +88,8 @@ pub fn eval_part(
     match done {
         Ok(()) => {}
         Err(EvalError::Source(error)) if error.get::<Gather>().is_some() => return Ok(None),
-        // Shards may run into different errors in a join. The querying node decides which error comes first.
+        // Shards may run into different errors in a join. So give up the push-down, and let the querying node evaluate
+        // the join and find the error that comes first.
         Err(EvalError::Execution(_)) if part.has_join => return Ok(None),
         Err(error) => return Err(error),
     }
@@ -121,7 +123,7 @@ fn present_steps<'q>(
     })
 }
 
-/// Emits the series of an expression, without the samples that `picker` would never take.
+/// Emits the series of an expression. If there is a `picker`, the samples that it would never select are left out.
 fn each_series<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,

@@ -1,4 +1,4 @@
-//! A source whose series must all be of one metric.
+//! A wrapper for a source that checks that all selected series belong to one metric.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -1,4 +1,4 @@
-//! A source whose series must all have a target.
+//! A wrapper for a source that checks that every selected series belongs to a scrape target.
 
 use std::sync::Arc;
 

@@ -18,7 +18,8 @@ pub(in crate::eval) struct PushedExpr<'q> {
     pub(in crate::eval) number: u32,
     /// Whether the part joins several selectors. Such a join only matches series of the same target.
     pub(in crate::eval) has_join: bool,
-    /// The expression that encloses the part, if that expression selects only a few of the part's samples.
+    /// The expression that encloses the part, if that expression selects only a few of the part's samples, as `topk`
+    /// does.
     pub(in crate::eval) picker: Option<Picker<'q>>,
 }
 
@@ -27,7 +28,7 @@ pub(in crate::eval) struct PushedExpr<'q> {
 pub(in crate::eval) struct Picker<'q> {
     /// `topk`, `bottomk` or `limitk`.
     pub(in crate::eval) op: AggregateOp,
-    /// The number of samples that it takes of each group.
+    /// The number of samples that the expression takes from each group.
     pub(in crate::eval) limit: usize,
     /// The labels of the groups, or `None` if all series are one group.
     pub(in crate::eval) grouping: Option<&'q Grouping>,
@@ -120,7 +121,7 @@ enum Reads {
     EachSeries,
     /// The series of several selectors. Each target's series are processed independently of other targets.
     EachTarget,
-    /// Anything else.
+    /// Anything else: the result depends on all series at once, so the expression can't be evaluated shard by shard.
     Whole,
 }
 
@@ -177,7 +178,8 @@ fn collect<'q>(expr: &'q Expr, next: &mut u32, found: &mut Vec<PushedExpr<'q>>) 
         found.push(part);
     }
     match reads {
-        // `vector(1)`: a series that isn't stored anywhere.
+        // An expression such as `vector(1)` creates a series that isn't stored on any shard, so it can't be pushed
+        // down.
         Reads::Nothing if value_type == ValueType::Vector => Reads::Whole,
         reads => reads,
     }

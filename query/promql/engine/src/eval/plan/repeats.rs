@@ -25,9 +25,9 @@ struct Numbers {
     of: HashMap<usize, usize>,
 }
 
-/// Returns the number of each expression by its address, and the repeated expressions by their numbers. The operands of
-/// a repeated expression are counted only for its first occurrence. Expressions within `parts`, which the source
-/// evaluates, are not counted.
+/// Returns two maps: from the address of each expression to its number, and from the number of each repeated expression
+/// to its `Repeat`. The operands of a repeated expression are counted only for its first occurrence. Expressions within
+/// `parts`, which the source evaluates, are not counted.
 pub(in crate::eval) fn repeats<'q>(
     query: &'q Expr,
     parts: &HashMap<usize, PushedExpr<'q>>,
