@@ -57,7 +57,8 @@ pub struct PartSpec {
     /// Whether the part's result is read only by an enclosing `topk`, `bottomk`, `limitk` or `absent`. Samples that
     /// can't change the result of that enclosing expression may then be left out.
     pub may_prune: bool,
-    /// First step, last step and distance of the steps of the whole query, Unix milliseconds.
+    /// The first and the last step of the whole query, in Unix milliseconds, and the distance between its steps, in
+    /// milliseconds.
     pub query_times: (i64, i64, i64),
     /// First step of the part, Unix milliseconds.
     pub start_ms: i64,
@@ -81,7 +82,7 @@ pub struct PartSpec {
     pub max_steps: u64,
 }
 
-/// A series of a part's result, or one shard's partial state of a group.
+/// A series of a part's result. If the part is an aggregation, this is one shard's partial state of one of its groups.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartSeries {
     /// The labels of the series or the group.
@@ -102,7 +103,8 @@ pub struct PartSeries {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct PartEnd {
     /// The metric name, type and unit of the series that were read. This is set only if the part has read series and
-    /// drops these labels. All shards must report the same labels.
+    /// drops these labels. If shards report different labels here, the querying node discards their answers and
+    /// evaluates the part itself.
     pub metadata: Option<Labels>,
     /// As [`Evaluated::warnings`](crate::Evaluated::warnings).
     pub warnings: Vec<Annotation>,

@@ -31,7 +31,7 @@ pub struct SelectRequest<'a> {
 /// What the samples of a selector are for.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SelectHints<'a> {
-    /// Distance of the evaluations, milliseconds; 0 if there is one only.
+    /// The distance between the evaluation steps, in milliseconds, or 0 for an instant query.
     pub step_ms: i64,
     /// Length of a range selector's range, milliseconds; 0 for an instant selector.
     pub range_ms: i64,

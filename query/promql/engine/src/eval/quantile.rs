@@ -43,8 +43,8 @@ struct Rank {
 }
 
 impl Rank {
-    /// Returns the rank of φ among `count` values. If φ is out of range or there are no values, there is no rank, and
-    /// `Err` holds the value to return as the quantile.
+    /// Returns the rank of φ among `count` values. If φ is NaN or out of range, or if there are no values, there is no
+    /// rank, and `Err` holds the value to return as the quantile.
     fn of(phi: f64, count: usize) -> Result<Rank, f64> {
         if count == 0 || phi.is_nan() {
             return Err(f64::NAN);

@@ -85,7 +85,7 @@ struct Joined<'q, C> {
     last: Vec<usize>,
     /// The next part.
     next: usize,
-    /// The samples that have been joined so far, by the index of their last part.
+    /// The samples that have been merged so far for each merged series, keyed by the index of its last part.
     pending: HashMap<usize, Packed<'q>>,
 }
 

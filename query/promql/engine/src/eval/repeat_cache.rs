@@ -24,7 +24,7 @@ pub(super) struct RepeatCache<'q> {
 }
 
 impl<'q> RepeatCache<'q> {
-    /// An empty cache for `query`, of which the source evaluates `parts`.
+    /// Creates an empty cache for `query`. `parts` are the subexpressions that the source evaluates.
     pub(super) fn of(query: &'q Expr, parts: &HashMap<usize, PushedExpr<'q>>) -> RepeatCache<'q> {
         let (number_of, repeats) = repeats::repeats(query, parts);
         let mut repeated = RepeatCache::default();
@@ -50,7 +50,7 @@ impl<'q> RepeatCache<'q> {
         !self.number_of.is_empty()
     }
 
-    /// Whether an instant vector is written in several places.
+    /// Whether an instant vector occurs several times in the query, so that its result is cached.
     pub(super) fn has_vector(&self, expr: &Expr) -> bool {
         self.vector(expr).is_some()
     }

@@ -50,8 +50,8 @@ impl<'q> Scalar<'q> {
         self.values().iter().any(|value| value.is_nan())
     }
 
-    /// Returns the smallest and the largest number. NaN at some step makes both NaN, except that -Inf remains the
-    /// smallest and +Inf the largest.
+    /// Returns the smallest and the largest number. As with Go's `math.Min` and `math.Max`, NaN at some step makes both
+    /// results NaN, except that -Inf is still the smallest and +Inf still the largest.
     pub(super) fn extremes(&self) -> (f64, f64) {
         let values = self.values().iter().copied();
         let smallest = values.clone().reduce(operator::go_min);
@@ -164,7 +164,8 @@ fn of_two<'q>(
     lhs.zip(ctx, rhs, grid, f)
 }
 
-/// `scalar(vector)`: the vector's only sample, or NaN.
+/// Evaluates `scalar(vector)`. At each step, the result is the value of the vector's only float sample, or NaN if there
+/// are none or several.
 fn of_vector<'q>(ctx: &'q Context<'q>, expr: &'q Expr, grid: Grid) -> Result<Scalar<'q>, EvalError> {
     let mut vector = ctx.vector(expr, grid)?;
     let charge = ctx

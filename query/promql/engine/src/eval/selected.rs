@@ -45,8 +45,9 @@ pub(super) struct Reader<'q> {
 }
 
 impl<'q> Selected<'q> {
-    /// Selects the series that have samples for the times in `span`. Each of these times needs the samples that are
-    /// less than `depth_ms` before it. Returns `None` if `span` is `None`, which means that there is no time to read.
+    /// Selects the series and samples that are needed to evaluate a selector at the times in `span`, which has the
+    /// first and the last time. Each of these times needs the samples that are less than `depth_ms` before it. Returns
+    /// `None` if `span` is `None`, which means that there is no time to read.
     pub(super) fn open(
         ctx: &'q Context<'q>,
         selector: &VectorSelector,
@@ -59,7 +60,7 @@ impl<'q> Selected<'q> {
         };
         ctx.check_abort()?;
         let request = SelectRequest {
-            // Windows are open on the left.
+            // Add 1 ms, because a window excludes its start, whereas the request includes it.
             start_ms: first_ms.saturating_sub(depth_ms).saturating_add(1),
             end_ms: last_ms,
             matchers: &selector.matchers,
@@ -168,12 +169,13 @@ impl<'q> Reader<'q> {
     }
 }
 
-/// Memory that times, values and starts take.
+/// Returns the memory that the timestamps, values and start timestamps take, in bytes.
 pub(super) fn bytes_of_numbers(samples: &SampleColumns) -> usize {
     samples.timestamps.capacity() * 16 + samples.starts.capacity() * 8
 }
 
-/// Drops the buckets, after using them to detect counter resets.
+/// Drops the buckets of the histograms, and keeps their counts and sums. Before that, the buckets are used to detect
+/// counter resets, which are recorded in the hints.
 fn reduce_to_totals(samples: &mut SampleColumns) {
     let mut previous: Option<Arc<Histogram>> = None;
     for (_, slot) in &mut samples.histograms {

@@ -1,4 +1,5 @@
-//! `metric smoothed`: at each step the value between the samples around it.
+//! Evaluates an instant selector with the modifier `smoothed`. The value at each step is interpolated between the
+//! samples around the step.
 
 use std::sync::Arc;
 
@@ -100,8 +101,8 @@ impl<'q> Columns<'q> for Smoothed<'q> {
 }
 
 impl Smoothed<'_> {
-    /// Returns the interpolated value between two samples. If one is a float and the other a histogram, returns `None`
-    /// and adds a warning.
+    /// Returns the interpolated value between two samples. Returns `None`, and adds a warning, if one is a float and
+    /// the other a histogram, or if only one of two histograms has custom buckets.
     fn between_points(
         &self,
         (from_ms, from): &(i64, Cell),

@@ -15,7 +15,8 @@ const ALLOCATION_BYTES: usize = 16;
 pub(super) struct Sparse<T> {
     /// The blocks, sorted by word.
     blocks: Vec<Block<T>>,
-    /// The bytes and the steps that were added since they were last accounted for.
+    /// The number of bytes and the number of steps that were added since the last call of `account` or
+    /// `account_as_samples`.
     unaccounted: (usize, usize),
 }
 
@@ -27,7 +28,7 @@ pub(super) type SparseSet = Sparse<()>;
 struct Block<T> {
     word: usize,
     present: u64,
-    /// One for each step in `present`, in order.
+    /// One value for each step in `present`, in order.
     values: Vec<T>,
 }
 

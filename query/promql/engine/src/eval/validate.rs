@@ -8,7 +8,8 @@ use crate::value::EvalError;
 /// The largest accepted time, in milliseconds. It leaves room to add ranges and offsets without overflow.
 const MAX_TIME_MS: i64 = i64::MAX / 4;
 
-/// Refuses what can't be evaluated safely.
+/// Fails if a time is out of range, the expression is nested too deeply, or `anchored` or `smoothed` is used where it
+/// has no meaning.
 pub(super) fn check(expr: &Expr, times_ms: &[i64]) -> Result<(), EvalError> {
     if times_ms
         .iter()

@@ -51,7 +51,7 @@ impl<'q> Vector<'q> {
         }
     }
 
-    /// The next series' samples. Called at most once for each of `labels`.
+    /// Writes the samples of the next series to `out`. It may be called at most once for each of `labels`.
     pub(super) fn next(&mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         out.set_loses_metadata(false);
         self.columns.next(out)
@@ -128,7 +128,7 @@ impl<'q> Columns<'q> for Ready<'q> {
     }
 }
 
-/// A function of one column.
+/// Applies a function to each column of a vector.
 pub(super) struct Mapped<'q, F> {
     child: Unlabelled<'q>,
     f: F,

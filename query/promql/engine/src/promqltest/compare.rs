@@ -50,7 +50,7 @@ pub(super) fn check(eval: &Eval, query: &str, got: &Evaluated) -> Result<()> {
     }
 }
 
-/// Checks the sample at `at_ms` of a range evaluation of an instant query.
+/// Checks an instant query that was run as a range query: the samples at `at_ms` must be the expected result.
 pub(super) fn check_at_step(eval: &Eval, at_ms: i64, got: &Evaluated) -> Result<()> {
     let Value::Matrix(series) = &got.value else {
         bail!("a range query gave {:?}", got.value);
@@ -167,7 +167,8 @@ fn check_value(expected: &DescribedValue, value: f64, histogram: Option<&Histogr
     }
 }
 
-/// Compares two histograms without their empty buckets. Only the counts may differ, and only by rounding.
+/// Compares two histograms without their empty buckets. Only the counts and the sum may differ, and only by rounding.
+/// The counter reset hints are compared if `has_hint` is true.
 fn check_histogram(expected: &Histogram, has_hint: bool, found: &Histogram) -> Result<()> {
     let mut expected = expected.clone();
     let mut found = found.clone();

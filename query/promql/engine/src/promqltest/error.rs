@@ -1,4 +1,5 @@
-//! Why a script can't be run, or how a result differs from what it expects: one text, for a person to read.
+//! The error type of test scripts: a message that says why a script can't be run, or how a result differs from the
+//! expected one.
 
 use std::fmt;
 

@@ -31,7 +31,7 @@ use error::{Context as _, Result, bail, ensure};
 use quorate_series::{Labels, Matcher, SampleColumns};
 use script::{Command, Eval, Load, read_script};
 
-/// The most samples a query may hold, as in Prometheus's own runs.
+/// The maximum number of samples that a query may hold in memory, as in Prometheus's own test runs.
 const MAX_SAMPLES: u64 = 10_000;
 
 /// The storage that a script loads its samples into, and that its queries read from.

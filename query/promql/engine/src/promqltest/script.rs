@@ -35,11 +35,11 @@ pub(super) struct Unreadable {
 pub(super) struct Load {
     /// Line of the script, from 1.
     pub(super) line: usize,
-    /// Distance of the values.
+    /// The time between consecutive values of a series.
     pub(super) step_ms: i64,
     /// The series, each with the offsets of its start timestamps from its samples, in milliseconds.
     pub(super) series: Vec<(SeriesDescription, Vec<Option<i64>>)>,
-    /// Whether the classic histograms among them are also stored as native ones.
+    /// Whether the classic histograms among `series` are also stored as native histograms.
     pub(super) with_native: bool,
 }
 
@@ -103,7 +103,7 @@ impl Expect {
     }
 }
 
-/// A text to find.
+/// The expected text of an error or an annotation.
 #[derive(Clone)]
 pub(super) enum Pattern {
     /// Any text.

@@ -37,8 +37,8 @@ pub(super) fn read_starts(line: &str) -> Result<Option<Starts>> {
     }))
 }
 
-/// Reads one item: `_`, `_xN`, or a duration in the notation of values, such as `-1m`, `-1mx3`, or `0s-1mx3` for
-/// offsets that get ever earlier.
+/// Reads one item: `_`, `_xN`, or a duration in the expanding notation of sample values. Examples are `-1m`, `-1mx3`,
+/// and `0s-1mx3`, in which each offset is one minute earlier than the previous one.
 fn read_item(item: &str, out: &mut Vec<Option<i64>>) -> Result<()> {
     let (described, repeats) = match item.split_once('x') {
         Some((described, repeats)) => (described, repeats.parse().context("number of repetitions")?),

@@ -9,7 +9,7 @@ use crate::eval::annotate;
 use crate::eval::column::Cell;
 use crate::value::EvalError;
 
-/// `irate` and `idelta`: the last two samples.
+/// The kernel of `irate` and `idelta`, which use the last two samples of a window.
 #[derive(Clone)]
 pub(super) struct Instantaneous {
     pub(super) is_rate: bool,
@@ -106,11 +106,11 @@ impl Transition {
     }
 }
 
-/// `changes` and `resets`: how many samples differ from, or are below, the one before.
+/// The kernel of `changes` and `resets`, which count the samples that differ from, or are below, the previous sample.
 #[derive(Clone)]
 pub(super) struct Count {
     transition: Transition,
-    /// For each sample, the number of counted samples up to it.
+    /// For each sample, the number of counted samples up to and including it.
     before: Vec<u32>,
 }
 

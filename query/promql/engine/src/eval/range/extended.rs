@@ -1,5 +1,5 @@
-//! Windows with a value at each bound: `anchored` takes the last sample at or before the bound, `smoothed`
-//! interpolates.
+//! Evaluates windows with the modifiers `anchored` and `smoothed`, which give a window a value at each bound.
+//! `anchored` takes the last sample at or before the bound, and `smoothed` interpolates.
 //!
 //! `anchored` also sees samples up to the lookback before the window, and `smoothed` up to the lookback on both sides.
 //! `Window` then holds those samples too, while its `start_ms` and `end_ms` are the bounds as written. Only `resets`
@@ -17,7 +17,7 @@ use crate::eval::annotate;
 use crate::eval::column::Cell;
 use crate::value::EvalError;
 
-/// The modifier of a call's range selector.
+/// Returns the modifier `anchored` or `smoothed` of an argument, if the argument is a range selector that has one.
 pub(super) fn boundary_of(argument: &Expr) -> Option<Boundary> {
     match argument.without_parens() {
         Expr::MatrixSelector(matrix) => matrix.selector.boundary,
@@ -25,7 +25,7 @@ pub(super) fn boundary_of(argument: &Expr) -> Option<Boundary> {
     }
 }
 
-/// Refuses functions that can't be evaluated over such windows.
+/// Fails if an argument of the call is `anchored` or `smoothed`, and the function doesn't support that modifier.
 pub(in crate::eval) fn check_call(call: &Call) -> Result<(), EvalError> {
     for boundary in call.args.iter().filter_map(boundary_of) {
         let has_form = |func: &&FunctionSpec| func.facts.boundaries.contains(&boundary);
@@ -48,7 +48,7 @@ pub(super) struct Extended {
     pub(super) boundary: Boundary,
     /// Whether a falling value is a reset to zero.
     pub(super) is_counter: bool,
-    /// The length of the range, by which the result is divided if it is per second.
+    /// The length of the range, by which `rate` divides its result. It is `None` for `increase` and `delta`.
     pub(super) range_seconds: Option<f64>,
 }
 
@@ -56,8 +56,8 @@ impl Extended {
     /// Returns the indexes of the two samples that determine the values at the window's bounds, or `None` if all
     /// samples are on one side of the window.
     ///
-    /// The first is the last sample at or before the start. The second is the window's last sample or, with `smoothed`,
-    /// the first sample at or after the end.
+    /// The first is the last sample at or before the start, or the earliest sample if there is none. The second is the
+    /// window's last sample or, with `smoothed`, the first sample at or after the end, if there is one.
     fn ends(&self, window: &Window<'_>) -> Option<(usize, usize)> {
         let times = window.timestamps();
         let first = anchor(times, window.start_ms);
@@ -122,8 +122,8 @@ impl Extended {
     }
 }
 
-/// Interpolates between two histograms. Returns `None` if only one of them has custom buckets. A counter that was reset
-/// between them begins at zero.
+/// Interpolates between two histograms. `share` is the fraction of the way from `from` to `to`. If a counter was reset
+/// between them, the interpolation starts from zero. Returns `None` if only one of them has custom buckets.
 pub(in crate::eval) fn interpolate_histograms(
     from: &Histogram,
     to: &Histogram,
@@ -251,14 +251,15 @@ impl Kernel for AnchoredCount {
     }
 }
 
-/// Index of the last sample at or before the window's start, or else of the first.
+/// Returns the index of the last sample at or before the window's start, or 0 if there is no such sample.
 fn anchor(times: &[i64], start_ms: i64) -> usize {
     times[..times.len() - 1]
         .partition_point(|time_ms| *time_ms <= start_ms)
         .saturating_sub(1)
 }
 
-/// The value at a time between two samples. A counter that was reset between them begins at zero.
+/// Interpolates the value at a time between two samples. If a counter was reset between them, the interpolation starts
+/// from zero.
 pub(in crate::eval) fn interpolate(from: (i64, f64), to: (i64, f64), time_ms: i64, is_counter: bool) -> f64 {
     let start = if is_counter && to.1 < from.1 { 0.0 } else { from.1 };
     start + (to.1 - start) * (time_ms - from.0) as f64 / (to.0 - from.0) as f64

@@ -29,11 +29,12 @@ pub(super) struct Extrapolated {
     last: Option<(Placement, Reach)>,
 }
 
-/// Marked samples of a series, which are looked up window by window in ascending time.
+/// The indexes of the samples of a series that have some property, such as following a reset. They must be looked up
+/// window by window, in ascending time.
 #[derive(Clone, Default)]
 struct Marked {
     indices: Vec<usize>,
-    /// The first marked sample that may be in the next window.
+    /// The position in `indices` of the first marked sample that may be in the next window.
     next: usize,
 }
 
@@ -108,7 +109,8 @@ impl Extrapolated {
         gain
     }
 
-    /// Records a window in which samples overlap.
+    /// Counts the window in `overlapping_windows` if one of its samples has a start timestamp that overlaps the
+    /// previous sample.
     #[inline(always)]
     fn note_overlaps(&mut self, window: &Window<'_>) {
         self.overlapping_windows += u32::from(!self.overlaps.within(window).is_empty());

@@ -12,8 +12,8 @@ use crate::eval::annotate::{self, HistogramOperation};
 use crate::eval::column::Cell;
 
 /// Returns the gain from the first histogram to the last, as Prometheus's `histogramRate` does. After a reset, a
-/// counter counts from zero. Returns `None` if there are fewer than two histograms, or if they can't be subtracted,
-/// which adds a warning.
+/// counter counts from zero. Returns `None` if there are fewer than two histograms. Also returns `None`, and adds a
+/// warning, if their schemas are incompatible.
 pub(super) fn gain(window: &Window<'_>, is_counter: bool, series: &Series<'_>) -> Option<Histogram> {
     let points = window.histograms();
     let is_reset = |(index, current): &(usize, Arc<Histogram>), previous: &Histogram| {
@@ -77,8 +77,8 @@ pub(super) fn gain(window: &Window<'_>, is_counter: bool, series: &Series<'_>) -
     Some(gain)
 }
 
-/// Subtracts a histogram. Returns `None`, with a warning, if the schemas are incompatible. Contradicting hints are
-/// ignored, because resets are detected separately.
+/// Subtracts a histogram. Returns `None`, with a warning, if the schemas are incompatible. Conflicting counter reset
+/// hints are ignored, because resets are detected separately.
 pub(super) fn subtract(from: &mut Histogram, histogram: &Histogram, series: &Series<'_>) -> Option<()> {
     let Ok(reconciled) = from.sub(histogram) else {
         annotate::mixed_schemas(series.ctx, series.name, series.span);
@@ -90,7 +90,8 @@ pub(super) fn subtract(from: &mut Histogram, histogram: &Histogram, series: &Ser
     Some(())
 }
 
-/// Adds a histogram. Returns `None` if the schemas are incompatible. Contradicting hints are ignored, as in `subtract`.
+/// Adds a histogram. Returns `None`, with a warning, if the schemas are incompatible. Conflicting counter reset hints
+/// are ignored, as in `subtract`.
 pub(super) fn add(to: &mut Histogram, histogram: &Histogram, series: &Series<'_>) -> Option<()> {
     let Ok(reconciled) = to.add(histogram) else {
         annotate::mixed_schemas(series.ctx, series.name, series.span);
@@ -142,12 +143,12 @@ impl Conflicts {
         self.non_resets |= histogram.counter_reset_hint == CounterResetHint::NotReset;
     }
 
-    /// Records what an addition had to reconcile.
+    /// Records whether an addition had to reconcile different custom bucket bounds.
     pub(in crate::eval) fn reconciled(&mut self, reconciled: Reconciled) {
         self.custom_bounds |= reconciled.custom_bounds;
     }
 
-    /// Whether hints contradict each other.
+    /// Whether the histograms had conflicting counter reset hints.
     pub(in crate::eval) fn counter_reset_collision(&self) -> bool {
         self.resets && self.non_resets
     }

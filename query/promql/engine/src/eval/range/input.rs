@@ -33,7 +33,7 @@ pub(super) enum Samples<'q> {
     Subquery(Box<Resampled<'q>>),
 }
 
-/// An instant vector whose steps become samples.
+/// The inner expression of a subquery. Its values at the subquery's steps become the samples of a range vector.
 pub(super) struct Resampled<'q> {
     ctx: &'q Context<'q>,
     grid: Grid,
@@ -192,7 +192,8 @@ impl<'q> RangeVector<'q> {
         })
     }
 
-    /// The next series' samples without stale markers. Some may be in no window.
+    /// Returns the samples of the next series, without stale markers. Some of the samples may lie outside of all
+    /// windows.
     pub(in crate::eval) fn next(&mut self) -> Result<&SampleColumns, EvalError> {
         match &mut self.samples {
             Samples::None => Err(EvalError::Execution("read beyond the last series".to_owned())),

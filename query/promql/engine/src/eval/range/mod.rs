@@ -108,7 +108,7 @@ struct Window<'a> {
     samples: &'a SampleColumns,
     /// Index of the first sample in the window.
     first: usize,
-    /// One past the index of the last.
+    /// One past the index of the last sample in the window.
     end: usize,
     /// Where the window begins; a sample at this time is outside.
     start_ms: i64,
@@ -133,7 +133,8 @@ impl<'a> Window<'a> {
         self.end - self.first
     }
 
-    /// The first sample's start timestamp, if it is within the window and before the sample. The counter was zero then.
+    /// Returns the first sample's start timestamp, if it is within the window and before the sample. The counter was
+    /// zero at that time.
     fn counts_since_ms(&self) -> Option<i64> {
         let start_ms = self.samples.starts.get(self.first).copied();
         start_ms.filter(|start_ms| {

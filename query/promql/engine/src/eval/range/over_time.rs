@@ -12,7 +12,7 @@ use crate::eval::relabel::Nameless;
 use crate::eval::vector::{Columns, Vector};
 use crate::value::EvalError;
 
-/// A function that needs nothing but the window.
+/// The kernel of a function that keeps no state between windows, and has no other arguments.
 #[derive(Clone)]
 pub(super) struct Simple {
     pub(super) function: fn(&Window<'_>) -> f64,
@@ -20,7 +20,7 @@ pub(super) struct Simple {
     pub(super) histograms: SimpleHistograms,
 }
 
-/// What such a function does with histograms.
+/// What a `Simple` function does with histograms.
 #[derive(Clone, Copy)]
 pub(super) enum SimpleHistograms {
     /// The function ignores histograms.
@@ -99,12 +99,12 @@ pub(super) fn timestamp_of_last(window: &Window<'_>) -> f64 {
     seconds(window.timestamps()[window.len() - 1])
 }
 
-/// When the largest value was seen last.
+/// Returns the timestamp, in seconds, of the last sample that has the largest value.
 pub(super) fn timestamp_of_max(window: &Window<'_>) -> f64 {
     timestamp_of_best(window, |value, best| value >= best)
 }
 
-/// When the smallest value was seen last.
+/// Returns the timestamp, in seconds, of the last sample that has the smallest value.
 pub(super) fn timestamp_of_min(window: &Window<'_>) -> f64 {
     timestamp_of_best(window, |value, best| value <= best)
 }
@@ -128,16 +128,16 @@ fn seconds(timestamp_ms: i64) -> f64 {
 /// the first of equal values wins.
 ///
 /// The samples of the sliding window are divided into two parts at `turn`. For the first part, the best value of each
-/// suffix is stored. For the second part, only the best of all its values is stored. When the first part has left the
-/// window, the second part becomes the first. So each sample is visited twice, in simple loops, whatever the values
-/// are.
+/// suffix is stored. For the second part, only the best of all its values is stored. When the whole first part has left
+/// the window, the samples in the window become the new first part. So each sample is visited twice, in simple loops,
+/// whatever the values are.
 #[derive(Clone, Default)]
 pub(super) struct Extreme<const LARGEST: bool> {
     /// The best value of each suffix of the first part: of the last sample before `turn`, of the last two, and so on.
     before: Vec<f64>,
     /// Index of the first sample of the second part.
     turn: usize,
-    /// The best of the second part; NaN if it is empty.
+    /// The best value of the second part, or NaN if that part is empty.
     after: f64,
     /// The next sample to look at.
     next: usize,

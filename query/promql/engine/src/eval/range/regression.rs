@@ -6,7 +6,7 @@ use super::{Kernel, Window};
 use crate::eval::kahan::Sum;
 use crate::eval::scalar::Scalar;
 
-/// Slope per second, and value at `origin_ms`, of the least-squares line.
+/// Fits a least-squares line to the window. Returns the line's slope per second, and its value at `origin_ms`.
 fn linear_regression(window: &Window<'_>, origin_ms: i64) -> (f64, f64) {
     let values = window.values();
     let mut sum_x = Sum::default();
@@ -44,7 +44,8 @@ pub(super) struct Deriv;
 
 impl Kernel for Deriv {
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64> {
-        // An origin near the samples keeps the sums exact.
+        // Use the first sample's time as the origin, because an origin near the samples avoids a loss of precision in
+        // the sums.
         (window.len() >= 2).then(|| linear_regression(window, window.timestamps()[0]).0)
     }
 }

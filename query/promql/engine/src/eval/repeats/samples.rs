@@ -1,4 +1,5 @@
-//! Samples that several functions look at, as in `max_over_time(a[1h]) - min_over_time(a[1h])`.
+//! Caches the samples of a range selector that several functions use, as in `max_over_time(a[1h]) -
+//! min_over_time(a[1h])`.
 
 use std::sync::{Arc, OnceLock};
 
@@ -16,7 +17,8 @@ use crate::eval::vector::Columns as _;
 use crate::source::{SeriesCursor, SourceError};
 use crate::value::EvalError;
 
-/// The series of the range selector `expr`, which `open` selects.
+/// Returns the series of the range selector `expr`, from the cache if possible. Otherwise `open` selects them from the
+/// source.
 pub(in crate::eval) fn samples<'q>(
     ctx: &'q Context<'q>,
     expr: &'q Expr,
