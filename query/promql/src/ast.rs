@@ -33,7 +33,7 @@ impl Span {
         Span { start, end }
     }
 
-    /// The smallest span that covers both.
+    /// Returns the smallest span that covers both `self` and `other`.
     pub fn to(self, other: Span) -> Span {
         Span {
             start: self.start.min(other.start),
@@ -249,7 +249,7 @@ impl DurationOp {
 /// The `@` modifier.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum At {
-    /// `@ 1609746000`, in milliseconds.
+    /// `@ 1609746000`. The query gives the time in seconds, and the field holds it in milliseconds.
     Timestamp(i64),
     /// `@ start()`.
     Start,
@@ -268,7 +268,7 @@ pub struct VectorSelector {
     pub offset: Option<DurationValue>,
     /// The time that replaces the evaluation time.
     pub at: Option<At>,
-    /// How values are found at the bounds of a range, or between two samples.
+    /// The modifier `anchored` or `smoothed`, if one is written.
     pub boundary: Option<Boundary>,
     /// Where it was written, modifiers included.
     pub span: Span,
@@ -311,7 +311,7 @@ pub struct Subquery {
     pub expr: Expr,
     /// The length of the range.
     pub range: DurationValue,
-    /// Distance of the evaluations; the engine's default if not written.
+    /// The distance between the subquery's steps. `None` means the engine's default.
     pub step: Option<DurationValue>,
     /// The `offset`, which is how far to look into the past. `None` if it isn't written.
     pub offset: Option<DurationValue>,
@@ -485,7 +485,8 @@ impl Expr {
             .collect()
     }
 
-    /// How many levels the tree has, found without recursion. A walker that recurses checks this first.
+    /// Returns the number of levels of the tree, without recursion. Code that walks the tree recursively must check the
+    /// height first.
     pub fn height(&self) -> usize {
         let mut highest = 0;
         let mut open = vec![(self, 1)];

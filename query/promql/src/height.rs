@@ -7,8 +7,8 @@ use crate::value::{EvalError, LimitKind};
 /// async runtime's blocking pool.
 pub const MAX_HEIGHT: usize = 384;
 
-/// Refuses an expression that is nested too deeply, or a chain that is too long, to be evaluated. Evaluation checks
-/// this too, but callers that do other work before it can check first.
+/// Refuses an expression that is too high to be evaluated, because it is nested too deeply or has too long a chain of
+/// operators. The evaluation checks this too, but a caller can use this function to fail before it does other work.
 pub fn check_height(expr: &Expr) -> Result<(), EvalError> {
     if expr.height() > MAX_HEIGHT {
         return Err(EvalError::Limit {

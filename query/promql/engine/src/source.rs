@@ -44,17 +44,18 @@ pub struct SelectHints<'a> {
 /// The bytes that a fit takes in an `Arc`, including the reference counts and the pointer.
 pub const FIT_BYTES: usize = size_of::<Fit>() + 3 * size_of::<usize>();
 
-/// The series of an expression that are to be fitted to their history.
+/// A request to fit a model to the history of each series of an expression, for `anomaly_score` or `forecast`.
 #[derive(Clone, Copy, Debug)]
 pub struct FitRequest<'a> {
     /// An instant vector without `@`, whose values don't depend on the range of the query.
     pub expr: &'a Expr,
-    /// What is fitted.
+    /// The kind of model to fit.
     pub model: Model,
     /// The series, in ascending order, and without the metric's name, type and unit. If several series differ only in
     /// these labels, the largest of their values is used.
     pub series: &'a [Labels],
-    /// The points at which the histories end, ascending. There is at least one.
+    /// The exclusive ends of the histories, in ascending order. Each is a point: a number of five-minute intervals
+    /// since the epoch. A fit is needed for each end, and there is at least one end.
     pub ends: &'a [i64],
     /// The last step that needs a fit, Unix milliseconds.
     pub last_ms: i64,
@@ -63,7 +64,7 @@ pub struct FitRequest<'a> {
 }
 
 impl FitRequest<'_> {
-    /// The index in `series` of a series of the expression.
+    /// Returns the index in `series` of the series with these labels, ignoring the metric's name, type and unit.
     pub fn number_of(&self, labels: &Labels) -> Option<usize> {
         let labels = labels.filter(|name| !matches!(name, b"__name__" | b"__type__" | b"__unit__"));
         self.series.binary_search(&labels).ok()
@@ -115,7 +116,8 @@ pub trait Source: Send + Sync {
 
 /// One query's share of the memory that all queries use.
 pub trait Reservation: Send + Sync + Debug {
-    /// Grows the reservation to at least `bytes`. The call may block until there is room. It is called often.
+    /// Grows the reservation to at least `bytes`. The call may block until there is room. The engine calls this method
+    /// often, so it has to be cheap.
     fn reserve(&self, bytes: u64) -> Result<(), SourceError>;
 }
 

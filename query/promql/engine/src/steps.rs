@@ -52,15 +52,15 @@ impl Reach {
 /// result, bit for bit, whichever other steps the query has.
 ///
 /// Returns `None` if the expression isn't known to have independent steps, or if it reads nothing. Prometheus's
-/// experimental functions and `@` are not analyzed.
+/// experimental functions and `@` are not analyzed, so they give `None`.
 ///
-/// The result doesn't hold for an evaluation that reads native histograms, because their reset hints depend on earlier
-/// samples. Nor does it hold for an evaluation with annotations, because they apply to all steps together.
+/// The steps are not independent after all if the evaluation reads native histograms, because their reset hints depend
+/// on earlier samples. Nor are they if the evaluation has annotations, because annotations apply to all steps together.
 pub fn reach(expr: &Expr, lookback_ms: i64) -> Option<Reach> {
     looks(expr, lookback_ms)?.reach
 }
 
-/// What is known of an expression.
+/// What the analysis has found out about an expression.
 #[derive(Clone, Copy)]
 struct Looks {
     /// The samples that the expression reads, or `None` if it reads nothing.
@@ -125,7 +125,7 @@ fn looks(expr: &Expr, lookback_ms: i64) -> Option<Looks> {
     }
 }
 
-/// A length of time that doesn't depend on the query's range.
+/// Returns a duration in milliseconds, or `None` if it is a duration expression, which may depend on the query's range.
 fn millis(duration: &DurationValue) -> Option<i64> {
     match duration {
         DurationValue::Millis(ms) => Some(*ms),

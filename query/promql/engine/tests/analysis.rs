@@ -8,7 +8,7 @@ use quorate_statistics::scattered;
 
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
-/// The last samples of [`fleet`].
+/// The time of the last samples of [`fleet`].
 const NOW_MS: i64 = 50 * HOUR_MS;
 
 /// Loads noisy series `m` and `n` of very different magnitudes, so that the order of summation matters. Their values

@@ -1,4 +1,4 @@
-//! What the engine asks of its source, and how it stops.
+//! Tests what the engine requests from its source, and that it stops at its limits.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -146,7 +146,7 @@ fn the_memory_limit_bounds_what_is_held_and_not_what_streams_past() {
         );
     }
     let sum = range("sum(rate(m[1m])) by (job)", &Generated::new(500), &options);
-    // With this limit, even the labels don't fit. With a slightly higher limit, the sum succeeds.
+    // With this limit, even the labels don't fit. With twice the limit, a sum succeeds, although its input doesn't fit.
     assert!(sum.is_err());
     let options = EvalOptions {
         max_memory_bytes: 400_000,
@@ -206,7 +206,7 @@ impl SeriesCursor for HistogramCursor {
 
 #[test]
 fn the_memory_limit_counts_histograms() {
-    // 101 steps of a kilobyte each.
+    // Each query holds histograms for 101 steps, of about a kilobyte each.
     for query in [
         "h",
         "sum(h)",

@@ -67,7 +67,8 @@ impl Source for Counting<'_> {
 
     fn evaluate(&self, request: &PartRequest<'_>) -> Result<Option<Vec<PartAnswer>>, SourceError> {
         let answers = self.source.evaluate(request)?;
-        // Without answers, the engine selects the series, and that read is counted instead.
+        // Count the call only if it returned answers. Otherwise the engine selects the series, and `select` counts that
+        // read.
         self.reads.fetch_add(usize::from(answers.is_some()), Relaxed);
         Ok(answers)
     }

@@ -11,7 +11,8 @@ const PODS: i64 = 400;
 /// Steps from one pair of pods to the next.
 const DISTANCE: i64 = 27;
 
-/// A source of pods that come in pairs. Each pair has samples at two steps, and at one more step half a range later.
+/// A source of pods that come in pairs. Each pair has samples at two consecutive steps, and at one more step that is
+/// `STEPS / 2` later.
 struct Pods;
 
 struct Cursor(Labels, SampleColumns);

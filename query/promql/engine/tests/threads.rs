@@ -1,4 +1,4 @@
-//! An answer is the same, to the bit, with any number of threads.
+//! Checks that a query's result is the same, bit for bit, with any number of threads.
 
 use std::collections::HashSet;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};

@@ -183,8 +183,8 @@ impl BinaryExpr {
         }
     }
 
-    /// Returns this expression, its left operand, that one's left operand and so on, for as long as they are binary
-    /// expressions.
+    /// Returns this expression, then its left operand, then the left operand of that operand, and so on, for as long as
+    /// they are binary expressions.
     pub(crate) fn left_spine(&self) -> impl Iterator<Item = &BinaryExpr> {
         std::iter::successors(Some(self), |node| match &node.lhs {
             Expr::Binary(next) => Some(next),

@@ -1,7 +1,8 @@
 //! The signature and the properties of each PromQL function.
 //!
-//! To add a function, add a row to `table`. The row either takes its facts from one of the `families`, or lists its
-//! own. It also names a variant in `evaluation`, for which the compiler then requires an implementation.
+//! To add a function, add a row to the module `table`. The row either takes its facts from a constant in the module
+//! `families`, or lists its own. It also names a variant in the module `evaluation`, for which the compiler then
+//! requires an implementation.
 
 mod evaluation;
 mod facts;
@@ -17,10 +18,10 @@ pub use evaluation::{
 pub use facts::{Facts, HistogramUse, Results, SelectorUse, StartTimeUse, TimeUse};
 pub use table::FUNCTIONS;
 
-/// How many arguments beyond the listed ones a function takes.
+/// How often the last listed argument of a function may occur.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Variadic {
-    /// Exactly the listed ones.
+    /// The function takes exactly the listed arguments.
     Fixed,
     /// The last listed argument may be missing, or occur up to this many times.
     UpTo(usize),
@@ -35,7 +36,7 @@ pub struct FunctionSpec {
     pub name: &'static str,
     /// The types of the arguments; the last one repeats as `variadic` says.
     pub arg_types: &'static [ValueType],
-    /// How many arguments beyond the listed ones there may be.
+    /// How often the last argument may occur.
     pub variadic: Variadic,
     /// What a call evaluates to.
     pub return_type: ValueType,

@@ -7,8 +7,11 @@ use crate::parse::duration::DurationContext;
 /// Separates the first argument of `call` from its `@` modifier, which then applies to the whole call. Returns the
 /// argument without the modifier, and the modifier, or `None` if there is no `@`.
 ///
-/// Refuses an argument whose past values would depend on the query, that calls `forecast` or an anomaly function, or
-/// whose outermost selectors and subqueries don't all have the same `@`.
+/// Fails in these cases:
+///
+/// - The argument uses `start()`, `end()`, `step()` or `range()`, so that its past values would depend on the query.
+/// - The argument calls `forecast` or an anomaly function.
+/// - Its outermost selectors and subqueries don't all have the same `@`, or there is an `@` within a subquery.
 pub fn unpinned(call: &Call) -> Result<Option<(Expr, At)>, String> {
     let refuse = |what: &str| Err(format!("the argument of {} {what}", call.func.name));
     let argument = &call.args[0];

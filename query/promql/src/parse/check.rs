@@ -234,7 +234,7 @@ impl Checker<'_> {
         Ok(ValueType::Vector)
     }
 
-    /// Refuses a label that is both matched on and copied.
+    /// Refuses a label that is listed both in `on` and in `group_left` or `group_right`.
     fn matching_labels(&self, node: &BinaryExpr) -> Result<(), ParseError> {
         let Some(matching) = node.matching.as_ref().filter(|matching| matching.on) else {
             return Ok(());

@@ -15,7 +15,8 @@ const UNITS: [(&str, i64); 7] = [
     ("ms", 1),
 ];
 
-/// Go's `time.Duration` counts nanoseconds in an `i64`; longer durations are refused as Prometheus refuses them.
+/// The longest duration that is accepted. It is the same as in Prometheus, whose `time.Duration` counts nanoseconds in
+/// an `i64`.
 const LONGEST_MS: i64 = i64::MAX / 1_000_000;
 
 /// Why a duration can't be read.
@@ -54,7 +55,7 @@ pub fn parse_duration(text: &str) -> Result<i64, DurationError> {
             .find(|other: char| !other.is_ascii_lowercase())
             .unwrap_or(tail.len());
         let (unit, tail) = tail.split_at(unit_length);
-        // The iterator only goes forward: a unit out of order is not found.
+        // The iterator only goes forward, so a unit that is repeated or out of order is not found, and causes an error.
         let (_, factor_ms) = units.find(|(name, _)| *name == unit).ok_or_else(invalid)?;
         if number.is_empty() {
             return Err(invalid());

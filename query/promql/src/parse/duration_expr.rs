@@ -8,8 +8,8 @@ use crate::parse::token::{Keyword, TokenKind};
 
 const EXPECTED: &str = "number, duration, step(), or range()";
 
-/// The precedence of a sign's operand. `+` and `-` bind least tightly, then come signs together with `*`, `/` and `%`,
-/// and then `^`.
+/// The lowest precedence of the operators within a sign's operand. Only `^` binds more tightly than a sign, so `-a ^ b`
+/// is `-(a ^ b)`, but `-a * b` is `(-a) * b`.
 const SIGN_OPERAND_PRECEDENCE: u8 = 3;
 
 impl Parser<'_> {
@@ -86,7 +86,7 @@ impl Parser<'_> {
         let is_word = self
             .text(first.span)
             .starts_with(|first: char| first.is_ascii_alphabetic());
-        // `inf` and `nan` are numbers, but not durations.
+        // Skip words, because `inf` and `nan` are lexed as numbers, but are not valid durations.
         if !is_word && let Some(number) = self.accept_number()? {
             return Ok(DurationExpr::Number(number));
         }

@@ -312,7 +312,7 @@ impl Parser<'_> {
     }
 }
 
-/// How tight an operator binds.
+/// Returns the precedence of an operator. A higher number binds more tightly.
 pub(super) fn precedence(op: BinaryOp) -> u8 {
     match op {
         BinaryOp::Or => 1,

@@ -1,4 +1,4 @@
-//! From query text to syntax tree and back.
+//! Parses the text of a query into a syntax tree, and formats a tree as text.
 
 mod baseline;
 mod check;
@@ -36,7 +36,8 @@ use quorate_series::Matcher;
 /// as its text.
 pub const MAX_QUERY_BYTES: usize = 1 << 18;
 
-/// The longest query including its quoted strings, in bytes. A single matcher may list tens of thousands of hosts.
+/// The maximum length of a query in bytes, including its quoted strings. It is large, because a single matcher may list
+/// tens of thousands of hosts.
 pub const MAX_QUOTED_QUERY_BYTES: usize = 16 << 20;
 
 /// The maximum memory, in bytes, of the compiled regular expressions of one query, or of selectors that are parsed

@@ -17,7 +17,8 @@ pub(super) struct Parser<'a> {
     lex_error: Option<ParseError>,
     at: usize,
     depth: usize,
-    /// How many aggregations enclose the current position. Errors within an aggregation say so.
+    /// How many aggregations enclose the current position. Within an aggregation, the message for an unexpected token
+    /// says "in aggregation", unless it has a more specific context.
     pub(super) aggregations: usize,
     /// Which experimental parts are accepted.
     pub(super) features: Features,

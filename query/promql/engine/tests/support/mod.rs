@@ -1,4 +1,4 @@
-//! Queries of every sort, and storages for them.
+//! Queries of every kind, and in-memory storages to run them on.
 
 use std::collections::BTreeMap;
 
@@ -72,7 +72,7 @@ pub(crate) const AROUND: [&str; 13] = [
     "($) * 0.1",
 ];
 
-/// Samples by the number of the series and by second.
+/// The sample values, indexed by the number of the series and then keyed by time in seconds.
 pub(crate) type Series = Vec<BTreeMap<i64, f64>>;
 
 pub(crate) const LABELS: [(&str, &str, &str); 10] = [

@@ -12,15 +12,15 @@ pub enum Evaluation {
     Adjustment(Adjustment),
     /// A function from one native histogram to a number.
     Histogram(HistogramFunction),
-    /// One number taken as a date, or the step's time if there is no argument.
+    /// A function that takes one number as a date, or uses the step's time if there is no argument.
     Date(DatePart),
-    /// The samples in a window of one series.
+    /// A function of the samples in a window of one series.
     Window(WindowFunction),
-    /// Each series and its own past.
+    /// A function that compares each series with its own past.
     Baseline(BaselineFunction),
-    /// The windows of several series.
+    /// A function that compares the windows of several series.
     Comparison(Comparison),
-    /// Whole vectors.
+    /// A function of whole vectors.
     Vector(VectorFunction),
     /// Any function that returns a scalar.
     Scalar(ScalarFunction),

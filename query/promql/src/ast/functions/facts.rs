@@ -79,12 +79,12 @@ pub enum SelectorUse {
     LookUp,
 }
 
-/// Whether a function of a range uses start timestamps.
+/// Whether a function uses start timestamps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StartTimeUse {
     /// The function never uses them.
     Never,
-    /// The function uses them unless the range selector has one of [`Facts::boundaries`].
+    /// The function uses them unless the range selector has one of the modifiers in [`Facts::boundaries`].
     Plain,
     /// The function always uses them.
     Always,

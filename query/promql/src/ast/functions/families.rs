@@ -1,4 +1,4 @@
-//! The facts of functions that are alike.
+//! Sets of facts, each of which is shared by a family of similar functions.
 
 use super::{Facts, HistogramUse, Results, SelectorUse, StartTimeUse, TimeUse};
 use crate::ast::Boundary;
