@@ -1,4 +1,4 @@
-//! What an evaluation takes and gives: options, values, annotations and errors.
+//! The inputs and outputs of an evaluation: options, values, annotations and errors.
 
 use std::error::Error;
 use std::fmt;
@@ -16,7 +16,7 @@ pub const DEFAULT_LOOKBACK_MS: i64 = 300_000;
 pub struct EvalOptions<'a> {
     /// An instant selector takes the latest sample of `(t - lookback_ms, t]`.
     pub lookback_ms: i64,
-    /// Distance of a subquery's evaluations if the query names none, milliseconds.
+    /// The step of a subquery that doesn't specify one, in milliseconds.
     pub default_subquery_step_ms: i64,
     /// The maximum number of samples in memory at once.
     pub max_samples: u64,
@@ -79,7 +79,7 @@ pub enum Abort {
     Timeout,
 }
 
-/// The limits of [`EvalOptions`].
+/// The limits of an evaluation. All but `Nesting` are set in [`EvalOptions`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LimitKind {
     /// [`EvalOptions::max_samples`].
@@ -103,7 +103,8 @@ impl LimitKind {
         }
     }
 
-    /// Returns the message for a query that exceeds the limit. If Prometheus has such a message, it is the same.
+    /// Returns the message for a query that exceeds the limit. Where Prometheus has the same limit, the message is
+    /// Prometheus's.
     fn reason(self) -> &'static str {
         match self {
             LimitKind::Samples => {
@@ -119,7 +120,7 @@ impl LimitKind {
 /// Why a query has no answer.
 #[derive(Debug, thiserror::Error)]
 pub enum EvalError {
-    /// A limit of [`EvalOptions`] was reached.
+    /// The query has exceeded a limit of [`EvalOptions`], or the limit on nesting.
     #[error("{}: the limit is {}={max}", .limit.reason(), .limit.as_str())]
     Limit {
         /// Which limit.
@@ -195,7 +196,8 @@ impl Annotation {
         &self.message
     }
 
-    /// Returns the text, followed by ` (line:column)` for the position in `query` that the annotation refers to.
+    /// Returns the message, followed by the number of occurrences if there are several, and by ` (line:column)` if the
+    /// annotation refers to a position in `query`.
     pub fn render(&self, query: &str) -> String {
         let mut text = self.message.clone();
         if self.occurrences > 1 {

@@ -1,4 +1,4 @@
-//! What holds for every input of the parser.
+//! Property tests of the parser.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};

@@ -94,7 +94,8 @@ pub(crate) fn within(count: usize, limit: usize, what: &'static str) -> Result<(
     Ok(())
 }
 
-/// The start of a part of the query, for a message.
+/// Quotes a part of the query for an error message, truncated to 40 characters. An empty part is described as the end
+/// of the query.
 pub(crate) fn excerpt(text: &str) -> String {
     const CHARACTERS: usize = 40;
     match text.char_indices().nth(CHARACTERS) {

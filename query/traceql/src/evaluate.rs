@@ -218,8 +218,8 @@ impl<'a> Trace<'a> {
                     .is_some_and(|value| ValueRef::any_of(&value, |value| test.passes(value)))
             }
             Condition::Stored(field, test) => field.any_value(span, |value| test.passes(value)),
-            // A missing value fails the test here. Where Tempo compares a placeholder instead, `Condition::test` has
-            // already added a condition for that case.
+            // A missing value fails the test here. For some properties, Tempo tests a placeholder value instead. For
+            // those, `Condition::test` has already added a separate condition that covers the missing value.
             Condition::Computed(Expression::Property(property), test) => self
                 .property(property, at)
                 .is_some_and(|value| test.passes((&value).into())),
@@ -296,7 +296,8 @@ impl<'a> Trace<'a> {
         }
     }
 
-    /// The value of the property. An array is one value.
+    /// Returns the value of a property of a span, or `None` if the span lacks it. An array is returned as a single
+    /// value.
     pub(crate) fn property(&self, property: &Property, at: impl Into<SpanItem>) -> Option<Value> {
         let item: SpanItem = at.into();
         let at = item.span;
@@ -370,8 +371,8 @@ fn first_value(field: &Field, span: &Span, at: SpanItem) -> Option<Value> {
     first
 }
 
-/// Whether a comparison holds. An array is compared element by element, but not with another array. Booleans have no
-/// order.
+/// Whether a comparison holds. If one side is an array, the comparison must hold for at least one element, and `!=`
+/// also requires that no element is equal. Two arrays never match. Booleans can only be tested for equality.
 fn compares(left: &Value, comparison: Comparison, right: &Value) -> bool {
     let any = |comparison: Comparison| {
         let is_equality = matches!(comparison, Comparison::Equal | Comparison::NotEqual);

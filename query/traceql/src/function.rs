@@ -11,12 +11,12 @@ pub(crate) struct MetricsProgram {
     pub(crate) function: Function,
     /// The function's name, which labels the series of a query without `by`.
     pub(crate) name: Text,
-    /// What the function aggregates, unless it counts spans.
+    /// The property whose values the function aggregates, or `None` if the function counts spans.
     pub(crate) operand: Option<Property>,
     /// The properties by which series are grouped, with the names of their labels.
     pub(crate) by: Vec<(Text, Property)>,
     pub(crate) sample_filters: Vec<SampleFilter>,
-    /// The hint `exemplars`.
+    /// The value of the query hint `exemplars`, which sets the maximum number of exemplars.
     pub(crate) exemplars: Option<usize>,
 }
 

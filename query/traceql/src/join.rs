@@ -1,5 +1,5 @@
-//! Rewrites conditions so that tests of events that are joined by `&&` must hold for the same event. The same is done
-//! for links.
+//! Rewrites conditions so that event tests which are joined by `&&` must all hold for the same event. Link tests are
+//! treated likewise.
 
 use quorate_attribute::Test;
 use quorate_span::{Field, Scope};
@@ -87,8 +87,8 @@ fn joined_operands(conditions: Vec<Condition>) -> Condition {
     Condition::All(operands.into_iter().map(joined).chain(all).collect())
 }
 
-/// Whether a pipeline of filters compares this property of events or links. A metrics function then uses the value that
-/// passed the filter.
+/// Whether `property` belongs to events or links, and a filter in `stage` compares it with a value. A metrics function
+/// then reads the property from the event or link that passed the filter.
 pub(crate) fn selects_item_by(stage: &Stage, property: &Property) -> bool {
     match (stage, property) {
         (Stage::Spans(condition), Property::Stored(fields)) => fields

@@ -1,8 +1,8 @@
 //! Searches for traces: TraceQL, and the simple search of Jaeger's API.
 //!
 //! A [`Plan`] is a checked query. [`run`] asks a [`Source`] for the traces that the plan's filter finds, newest first.
-//! It rules out as many as possible by their columns, and evaluates the query on all spans of each remaining trace.
-//! Nothing here reads a clock.
+//! It rules out as many traces as possible by reading only a few columns of their spans, and evaluates the query on all
+//! spans of each remaining trace. Nothing here reads a clock.
 
 mod error;
 mod evaluate;

@@ -1,6 +1,6 @@
 //! The limits of queries and results.
 
-/// The longest query, or all texts of a simple search together.
+/// The maximum length of a query, or the maximum total length of all texts of a simple search.
 pub const MAX_QUERY_BYTES: usize = 64 << 10;
 /// The maximum number of tokens in a query. This bounds the work for each span.
 pub const MAX_TOKENS: usize = 2048;
@@ -47,6 +47,6 @@ pub const MAX_OUTSIDE_TRACES: usize = 1 << 16;
 /// The maximum number of *long* traces that a search inspects. These have spans in the search's time range, but may
 /// match only through spans that are more than [`TRACE_REACH_NS`] away.
 pub const MAX_LONG_TRACES: usize = 1 << 12;
-/// A search ends after this many traces of one source, and reports how far back it got. The limit bounds the trace ids
-/// that the search has to remember.
+/// A search ends after it has inspected this many traces of one source, and reports how far back in time it has
+/// searched. The limit bounds the number of trace ids that the search has to remember.
 pub const MAX_SEARCHED_TRACES: usize = 2_000_000;

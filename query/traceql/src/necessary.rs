@@ -159,7 +159,8 @@ fn of_span(condition: &Condition, subject: Subject) -> Filter {
     }
 }
 
-/// A filter for the spans in which a value of the expression passes the test.
+/// Returns a filter that matches at least the spans for which a value of the expression passes the test. It may match
+/// other spans too.
 fn passing(expression: &Expression, test: &Test) -> Filter {
     match expression {
         Expression::Property(property) if property.placeholder().is_some() => Filter::EVERY_RECORD,

@@ -6,7 +6,7 @@ use quorate_span::{Span, Status};
 
 use crate::summary::{ServiceSummary, TraceSummary};
 
-/// The summary of the spans of one trace. If several have no parent, the earliest is its root.
+/// Summarizes the spans of one trace. If several spans have no parent, the earliest of them is taken as the root.
 pub fn summarize(spans: &[Span]) -> TraceSummary {
     let Some(first) = spans.iter().min_by_key(|span| span.start_ns) else {
         return TraceSummary::default();

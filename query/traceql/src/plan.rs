@@ -50,7 +50,8 @@ impl Plan {
         })
     }
 
-    /// Every matching trace has at least one span that matches this filter.
+    /// Returns the filter by which the store finds candidates. Every matching trace has at least one span that matches
+    /// this filter.
     pub fn filter(&self) -> &Filter {
         &self.filter
     }
@@ -65,9 +66,9 @@ impl Plan {
         }
     }
 
-    /// Whether the query has to be evaluated on the traces that the store finds. Jaeger's search normally only
-    /// summarizes them. But a search with a maximum duration needs evaluation, because the store also matches early
-    /// copies of a span, which were sent before the span ended.
+    /// Whether the query has to be evaluated on the traces that the store finds. For Jaeger's search, it is normally
+    /// enough to summarize them. But a search with a maximum duration needs evaluation, because the store also matches
+    /// early copies of a span, which were sent before the span ended.
     pub(crate) fn needs_evaluation(&self, search: &Search) -> bool {
         let is_plain = matches!(&search.query, Query::Simple(query) if query.max_duration_ns.is_none());
         !(self.is_exact && search.spans_per_set == 0 && is_plain)

@@ -8,7 +8,7 @@ use crate::property::{Derived, Property, has_one_value};
 #[derive(Debug)]
 pub(crate) struct Program {
     pub(crate) stage: Stage,
-    /// The properties that matched spans show, with their keys.
+    /// The properties that the result shows for each matched span, with their keys.
     pub(crate) shown: Vec<(Text, Property)>,
 }
 
@@ -30,7 +30,7 @@ pub(crate) enum Stage {
     Having(Label, Aggregate, Comparison, Value),
 }
 
-/// How a span set shows what was computed for it.
+/// The key and the format with which the result shows a value that was computed for a span set.
 #[derive(Debug)]
 pub(crate) struct Label {
     pub(crate) key: Text,
@@ -191,8 +191,9 @@ impl From<Filter> for Condition {
     }
 }
 
-/// Returns the test that passes exactly when `test` fails. That exists only for the few fields that always have a value
-/// of a known type. For other fields, both a test and its opposite fail if the value is missing or has another type.
+/// Returns the test that passes exactly when `test` fails. Such a test exists only for the few fields that always have
+/// one value of a known type, and only for comparisons with a value of that type and for regular expressions. For other
+/// fields, both a test and its opposite fail if the value is missing or has another type.
 fn opposite(field: &Field, test: &Test) -> Option<Test> {
     if !has_one_value(field) {
         return None;
@@ -243,8 +244,9 @@ pub(crate) enum Arithmetic {
 }
 
 impl Arithmetic {
-    /// Applies the operator. Returns `None` unless both values are numbers, and for an integer divided by 0. A result
-    /// that is not a 64-bit integer is a float.
+    /// Applies the operator. Returns `None` if a value is not a number, or if `Divide` or `Remainder` divides an
+    /// integer by the integer 0. The result is an integer if both values are integers and integer arithmetic can
+    /// compute it, and a float otherwise. `DivideAsFloats` always gives a float.
     pub(crate) fn apply(self, left: &Value, right: &Value) -> Option<Value> {
         if let (&Value::Int(left), &Value::Int(right)) = (left, right) {
             let exact = match self {

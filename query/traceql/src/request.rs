@@ -29,7 +29,7 @@ pub enum Query {
     Simple(SimpleQuery),
 }
 
-/// The form of Jaeger's search.
+/// The conditions of Jaeger's search form.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct SimpleQuery {
     /// The span's service.
@@ -39,8 +39,8 @@ pub struct SimpleQuery {
     /// The attributes that the span must have, in any scope, with their values as text. The key `error` also matches
     /// the span's status.
     pub tags: Vec<(String, String)>,
-    /// The shortest duration, included.
+    /// The minimum duration of the span, inclusive.
     pub min_duration_ns: Option<u64>,
-    /// The longest duration, included.
+    /// The maximum duration of the span, inclusive.
     pub max_duration_ns: Option<u64>,
 }

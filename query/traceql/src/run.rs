@@ -31,8 +31,9 @@ pub fn run<S: Source>(search: &Search, plan: &Plan, source: &S) -> Result<Search
     run_from(search, plan, source, Start::Whole)
 }
 
-/// Like [`run`], for one page of a search. `after` is the last candidate of the earlier pages. Traces are found only by
-/// spans inside the window, because spans outside it have no order in which a next page could continue.
+/// Like [`run`], for one page of a search. `after` is the last trace that the earlier pages have considered: the start
+/// of the span by which it was found, and its id. Traces are found only by spans inside the window, because spans
+/// outside it have no order in which a next page could continue.
 pub fn run_page<S: Source>(
     search: &Search,
     plan: &Plan,
@@ -102,7 +103,7 @@ struct Chunk {
     /// The matching traces, by the index of their candidate.
     found: BTreeMap<usize, Found>,
     around: Window,
-    /// Whether the candidates' spans match the plan's filter. Otherwise they were found by another filter.
+    /// Whether the candidates were found by the plan's filter, and not by another filter.
     is_by_filter: bool,
 }
 
@@ -318,9 +319,9 @@ impl<S: Source> Run<'_, S> {
         failure.map_or(Ok(()), |error| Err(End::Failed(error)))
     }
 
-    /// Decides the state of the candidates whose spans need not be read. If only ids are wanted and the query needs no
-    /// evaluation, these are all candidates. Otherwise they are the candidates that their outline rules out, and those
-    /// that were already found.
+    /// Sets the state of each candidate whose spans need not be read. If only ids are wanted and the query needs no
+    /// evaluation, that applies to all candidates. Otherwise it applies to the candidates that were already found, and
+    /// to those that are ruled out by their *outline*, a summary that the source computes from a few columns.
     fn screen(&self, chunk: &mut Chunk, is_inside: bool) -> Result<(), S::Error> {
         let screen = &self.plan.screen;
         let window = self.search.window;
@@ -416,7 +417,8 @@ impl<S: Source> Run<'_, S> {
     }
 }
 
-/// Yields consecutive ranges of distances from the edge of a window, each longer than the one before.
+/// Yields consecutive ranges of distances from the edge of a window, as (near, far) in nanoseconds. The first range
+/// ends at 1 s, and each later one ends four times as far away as the previous one.
 fn distances() -> impl Iterator<Item = (u64, u64)> {
     successors(Some((0, 1_000_000_000)), |&(_, far_ns): &(u64, u64)| {
         (far_ns < u64::MAX).then(|| (far_ns, far_ns.saturating_mul(4)))

@@ -42,7 +42,7 @@ impl Parser<'_> {
         })
     }
 
-    /// The matchers after an opening brace, and the closing one.
+    /// Parses the matchers after an opening brace, and consumes the closing brace.
     fn matchers(&mut self) -> Result<Vec<Matcher>, ParseError> {
         const CONTEXT: &str = "label matching";
         let mut matchers = Vec::new();

@@ -11,7 +11,7 @@ use crate::parse::histogram::parse_histogram;
 use crate::parse::number::parse_number;
 use crate::parse::parser::Parser;
 
-/// How many values one description may stand for.
+/// The maximum number of values to which one description may expand.
 pub const MAX_SERIES_VALUES: usize = 1 << 20;
 
 /// How many buckets the histograms of one description may have together.
@@ -40,7 +40,8 @@ impl From<f64> for DescribedValue {
 /// A described series.
 #[derive(Clone, PartialEq, Debug)]
 pub struct SeriesDescription {
-    /// Name and value of each label as written, the metric name last if it stands before the braces.
+    /// The name and value of each label, in the order in which they are written. A metric name that is written before
+    /// the braces comes last.
     pub labels: Vec<(String, String)>,
     /// The values at evenly spaced times. `None` marks a value that is left out.
     pub values: Vec<Option<DescribedValue>>,
@@ -48,7 +49,8 @@ pub struct SeriesDescription {
 
 /// Reads a description.
 pub fn parse_series(line: &str) -> Result<SeriesDescription, ParseError> {
-    // Braces belong to the metric only if they follow at once: `metric {{…}}` is a histogram.
+    // A brace starts the series' labels only if it directly follows the name. After a space it starts a histogram, as
+    // in `metric {{…}}`.
     let name_end = line
         .find(|next: char| next == '{' || next.is_whitespace())
         .unwrap_or(line.len());

@@ -8,7 +8,7 @@ use crate::ast::{AggregateOp, BinaryOp, Span};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum TokenKind {
     End,
-    /// The lexer stopped here; its message is kept beside the tokens.
+    /// The lexer stopped here because of an error, which is stored in `Tokens::error`.
     Error,
     /// A word without a colon that isn't a keyword.
     Identifier,

@@ -23,10 +23,10 @@ use crate::source::{Batch, Source};
 /// A callback that gets the current memory of the series, in bytes. It ends the read by returning an error.
 type Admit<'a, E> = &'a dyn Fn(usize) -> Result<(), E>;
 
-/// Computes what the spans of a source add to the result of a query.
+/// Computes the partial result of a query from the spans of one source.
 ///
-/// As its memory grows, the function calls `admit` with the number of bytes that it holds. `admit` must return an error
-/// if that exceeds [`MAX_METRICS_BYTES`](crate::MAX_METRICS_BYTES).
+/// As the partial result grows, this function calls `admit` with its size in bytes. `admit` must return an error if the
+/// size exceeds [`MAX_METRICS_BYTES`](crate::MAX_METRICS_BYTES).
 pub fn aggregate<S: Source>(
     plan: &MetricsPlan,
     source: &S,
@@ -83,7 +83,8 @@ fn counted(table: &mut Table<'_>, operand: Option<Operand>) -> Option<(u8, f64)>
     has_bucket.then(|| ((value as u64 - 1).ilog2() as u8 + 1, value))
 }
 
-/// The group of a span that has these values of the properties in `by()`.
+/// Returns the number of the group for a span that has these values of the properties in `by()`. Adds the group if it
+/// is new.
 fn group<'v>(table: &mut Table<'_>, values: impl Iterator<Item = Option<&'v Value>>) -> u32 {
     let program = &table.plan.program;
     let label = |(value, (_, property)): (Option<&Value>, &(_, Property))| match value.map(scalar) {
@@ -176,7 +177,8 @@ impl Layout {
     fn add_batch<E>(&self, table: &mut Table<'_>, batch: &Batch<'_, E>) -> Result<(), E> {
         let columns = &batch.columns;
         let grouped = &columns[..self.by.last().map_or(0, |column_range| column_range.end)];
-        // Labels are built once for each combination of codes. A property has at most two fields.
+        // The columns are dictionary-encoded, so cache the group of each combination of codes, and build its labels
+        // only once. The key has room for two fields per property, which is the maximum.
         let mut groups: HashMap<[u32; 2 * MAX_GROUPINGS], u32> = HashMap::new();
         let mut by_code = vec![None; grouped.first().map_or(1, |column| column.values.len())];
         for (row, &start_ns) in batch.starts_ns.iter().enumerate() {

@@ -22,7 +22,7 @@ const KINDS: [&str; 4] = ["baseline", "selection", "baseline_total", "selection_
 /// The offset in `KINDS` from `baseline` or `selection` to the corresponding total.
 const TOTAL: i64 = 2;
 const SCOPES: [Scope; 3] = [Scope::Span, Scope::Resource, Scope::Instrumentation];
-/// The size at which a table starts to drop rare values. That is needed, because attributes such as ids have a new
+/// The size at which a table starts to drop rare values. Dropping is needed, because attributes such as ids have a new
 /// value in every span.
 const PRUNE_BYTES: usize = MAX_METRICS_BYTES / 4;
 /// A table that is pruned keeps at least this many values of each attribute.

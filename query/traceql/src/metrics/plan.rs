@@ -19,7 +19,7 @@ pub struct MetricsQuery {
     pub start_ns: u64,
     /// The end of the time range.
     pub end_ns: u64,
-    /// When the query was asked. The range ends at this time at the latest.
+    /// The time at which the query was received. If `end_ns` is later, the range ends at this time instead.
     pub now_ns: u64,
     /// The time that each sample covers.
     pub step: Step,
@@ -44,7 +44,8 @@ impl MetricsPlan {
         let (spans, program) = traceql::compile_metrics(&query.text)?;
         let is_comparison = matches!(program.function, Function::Compare(_));
         // A step that hasn't ended yet is left out, because its count would be too low. `compare()` keeps that step:
-        // its counts are read as proportions, and Traces Drilldown asks for a single step over the whole range.
+        // its counts are read as proportions, and Grafana's app Traces Drilldown asks for a single step over the whole
+        // range.
         let complete_ns = if is_comparison { u64::MAX } else { query.now_ns };
         let steps = Steps::new(
             query.start_ns,

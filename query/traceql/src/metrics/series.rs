@@ -29,7 +29,7 @@ pub struct MetricsResult {
     pub series: Vec<Series>,
     /// How many spans the query has selected.
     pub matched_spans: u64,
-    /// Why the series are not exact.
+    /// The reasons why the series may not be exact, if there are any.
     pub warnings: Vec<String>,
 }
 
@@ -77,7 +77,7 @@ fn row_bytes(plan: &MetricsPlan) -> usize {
     SERIES_BYTES + plan.steps.count as usize * size_of::<f64>()
 }
 
-/// The result of a query, from the partial results of sources that have no trace in common.
+/// Computes the result of a query from the partial results of its sources. No trace may be in more than one source.
 pub fn finish(plan: &MetricsPlan, partials: Vec<PartialMetrics>) -> Result<MetricsResult, MetricsError> {
     let mut table = Table::new(plan);
     let program = &plan.program;
@@ -234,7 +234,8 @@ fn rows(plan: &MetricsPlan, mut merged: PartialMetrics) -> Result<Vec<Row>, Metr
     Ok(rows)
 }
 
-/// The values of a series that has one cell for each step with spans.
+/// Computes a series' value at each step from its cells. A step without spans has no cell. Its value is NaN for `min`,
+/// `max`, `sum` and `avg`, and 0 for the functions that count.
 fn values<'a>(plan: &MetricsPlan, cells: impl Iterator<Item = &'a (CellKey, Cell)>) -> Vec<f64> {
     let function = &plan.program.function;
     let is_of_operands = matches!(
@@ -292,8 +293,8 @@ fn nearest(values: &[f64], value: f64) -> Option<usize> {
 }
 
 /// Returns the key that breaks ties between series with the same value. As in Tempo, the series with the smallest key
-/// counts as the greatest. Strings sort last, alphabetically. The other values sort in descending order of their type
-/// and then of their bits.
+/// counts as the greatest. Non-empty strings have the largest keys, in alphabetical order. The keys of the other values
+/// are in descending order of their type and then of their bits.
 fn tie_key((name, value): &(Text, LabelValue)) -> (&str, &str, Reverse<(u8, u64)>) {
     let (text, kind, bits) = match value {
         LabelValue::Nil => ("", 0, 0),

@@ -10,7 +10,8 @@ use crate::limits::MAX_STEPS;
 
 const MILLISECOND_NS: u64 = 1_000_000;
 const SECOND_NS: u64 = 1_000_000_000;
-/// A default step gives at least about this many samples.
+/// The default step is chosen so that a series has about this many samples or more, unless the range is too short for
+/// that.
 const DEFAULT_SAMPLES: u64 = 240;
 /// The units to which a default step is rounded, in seconds.
 const ROUND_STEPS: [u64; 6] = [3_600, 300, 60, 15, 5, 1];

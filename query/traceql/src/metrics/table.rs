@@ -61,7 +61,7 @@ impl std::fmt::Display for LabelValue {
     }
 }
 
-/// Where a span is counted.
+/// Identifies the cell in which a span is counted: by its group, its step and its bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct CellKey {
     pub(super) group: u32,
@@ -87,8 +87,9 @@ pub(super) struct Candidate {
     pub(super) value: f64,
 }
 
-/// Returns the rank of a span. The span with the lowest rank in an interval becomes its exemplar. The choice looks
-/// random, but depends neither on the order of the spans nor on the replica that has them.
+/// Returns the rank of a span, which is a hash of its start. The span with the lowest rank in an interval becomes the
+/// interval's exemplar. The choice looks random, but depends neither on the order of the spans nor on the replica that
+/// has them.
 fn rank(start_ns: u64) -> u64 {
     const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
     let mixed = start_ns.wrapping_mul(ODD);
@@ -103,7 +104,7 @@ pub(super) struct Tally {
     pub(super) truncated_traces: u64,
     /// The number of operands for which there is no bucket.
     pub(super) without_bucket: u64,
-    /// Whether `compare()` has forgotten rare values.
+    /// Whether `compare()` has dropped rare values to save memory.
     pub(super) is_pruned: bool,
 }
 
@@ -118,8 +119,8 @@ pub struct PartialMetrics {
 }
 
 impl PartialMetrics {
-    /// Whether all numbers in the partial result are within the ranges of the query, so that they can be used as
-    /// indexes.
+    /// Whether the groups, steps and buckets that the partial result refers to exist in the query, so that they can be
+    /// used as indexes. Also checks that its exemplars are wanted and lie within the query's window.
     pub(super) fn fits(&self, plan: &MetricsPlan) -> bool {
         let exists = |cell_key: CellKey| {
             (cell_key.group as usize) < self.groups.len()
@@ -192,7 +193,7 @@ impl<'a> Table<'a> {
         Ok(())
     }
 
-    /// The number of the group with these values.
+    /// Returns the number of the group with these values, and adds the group if it is new.
     pub(super) fn group(&mut self, values: &[LabelValue]) -> u32 {
         if let Some(&number) = self.numbers.get(values) {
             return number;
@@ -221,7 +222,7 @@ impl<'a> Table<'a> {
         ((start_ns - self.plan.steps.start_ns - 1) / self.exemplar_interval_ns) as usize
     }
 
-    /// Whether it is worth [offering](Table::offer) a span with this start.
+    /// Whether a span with this start may become an exemplar, so that it is worth [offering](Table::offer).
     pub(super) fn may_keep(&self, start_ns: u64) -> bool {
         !self.exemplars.is_empty()
             && self.exemplars[self.interval_of(start_ns)]
