@@ -1,5 +1,6 @@
-//! Tracks whether any group has changed. While none has, node heartbeats (`liveness/mod.rs`) are repeated without
-//! checking each group, so that an idle node's cost doesn't grow with its groups.
+//! Tracks whether any group of the node has changed. As long as no group has changed, node heartbeats
+//! (`liveness/mod.rs`) are repeated without checking each group, so that the cost of an idle node doesn't grow with the
+//! number of its groups.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -19,7 +20,8 @@ pub(crate) struct Activity {
     rescheduled: Notify,
 }
 
-/// Identifies the state of a node's groups at some moment. While a version is current, none of them has changed.
+/// Identifies the state of a node's groups at some moment. As long as `Activity::is_current` returns true for a
+/// version, no group has changed since that moment.
 #[derive(Clone, Copy)]
 pub(crate) struct Version(u64);
 

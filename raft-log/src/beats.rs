@@ -8,12 +8,12 @@ use openraft::{AsyncRuntime, Instant};
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Beats<I> {
     start: I,
-    /// What the clock showed at `start`.
+    /// The clock's reading at `start`.
     offset: Duration,
 }
 
 impl<I: Instant> Beats<I> {
-    /// A clock that shows `offset` now.
+    /// Creates a clock whose current reading is `offset`.
     pub(crate) fn new(offset: Duration) -> Self {
         Self {
             start: I::now(),
@@ -21,7 +21,7 @@ impl<I: Instant> Beats<I> {
         }
     }
 
-    /// The first multiple of `interval` that is after `now`.
+    /// Returns the first instant after `now` at which the clock's reading is a multiple of `interval`.
     pub(crate) fn next(&self, now: I, interval: Duration) -> I {
         let since_ns = (self.offset + now.saturating_duration_since(self.start)).as_nanos();
         let into_ns = since_ns.checked_rem(interval.as_nanos()).unwrap_or(0);

@@ -42,7 +42,8 @@ impl<I: Instant> Tokens<I> {
         self.refilled = now;
     }
 
-    /// Takes `bytes`, or returns how long to sleep before the next attempt.
+    /// Takes `bytes` and returns `None` if the balance isn't negative. Otherwise takes nothing, and returns how long to
+    /// sleep before the next attempt.
     fn take(&mut self, bytes: u64) -> Option<Duration> {
         self.refill();
         if self.bytes >= 0.0 {

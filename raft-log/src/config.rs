@@ -1,4 +1,4 @@
-//! Settings of the log and of its groups, with the relations they must keep.
+//! The settings of the log and of its groups, and the constraints between those settings.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use thiserror::Error;
 
 use crate::position::ReplicaId;
 
-/// How an initial voter starts its group. It has no effect on a replica that has an entry or a state.
+/// How an initial voter starts its group. These settings have no effect on a replica that already has a log entry or an
+/// applied state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bootstrap {
     /// The initial voters. Each of them must get the same set.
@@ -17,16 +18,16 @@ pub struct Bootstrap {
     pub delay: Duration,
 }
 
-/// Settings of one group. Every replica of a group must use the same times.
+/// The settings of one group. All replicas of a group must use the same intervals and timeouts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupConfig {
     /// Set for the initial voters. Without it, a new replica waits for a leader that adds it.
     pub bootstrap: Option<Bootstrap>,
-    /// The lane in which the group's entries are written, sent and applied. Default: the high one.
+    /// The lane in which the group's entries are written, sent and applied. Default: the high lane.
     pub lane: Lane,
-    /// The shortest interval between a leader's heartbeats. The leader switches to this interval when a heartbeat gets
-    /// no response within it. While all heartbeats get responses, the interval is up to four times as long. A response
-    /// counts if it arrives within the lease. Default 100 ms.
+    /// The shortest interval between a leader's heartbeats. As long as all heartbeats get responses, the leader waits
+    /// up to four times as long between them. It falls back to this interval when a heartbeat has had no response for
+    /// this long. A late response still confirms the leader if it arrives within the lease. Default 100 ms.
     pub heartbeat_interval_ms: u64,
     /// Shortest election timeout. Default 300 ms.
     pub election_timeout_min_ms: u64,
@@ -39,8 +40,8 @@ pub struct GroupConfig {
     pub max_inflight_bytes: usize,
     /// The maximum size of a command. Default 4 MiB.
     pub max_command_bytes: usize,
-    /// How long [`Group::propose`](crate::Group::propose) tries before it answers that the outcome
-    /// is unknown. Default 10 s.
+    /// How long [`Group::propose`](crate::Group::propose) waits for a command to be applied before it fails. If the
+    /// command has been proposed by then, its outcome is unknown. Default 10 s.
     pub propose_timeout_ms: u64,
     /// If no majority has acknowledged a leader for this long, the leader returns [`ProposeError::QuorumLost`] and
     /// [`ReadError::QuorumLost`] instead of waiting. For other replicas, the limit is longer by two maximum election
@@ -49,9 +50,9 @@ pub struct GroupConfig {
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
     pub quorum_timeout_ms: u64,
-    /// The maximum delay of entries to a spare, which is a follower that the majority doesn't need. The delay lets
-    /// several entries share one message. With a delay, commit indexes are held back until the next entries or
-    /// heartbeat.
+    /// The maximum time for which entries are held back from a spare, which is a follower that the majority doesn't
+    /// need. The delay lets several entries share one message. If it is above 0, a new commit index isn't sent on its
+    /// own, but with the next entries or the next heartbeat.
     ///
     /// Default 0: all followers get entries at once, and a commit index is held back for at most 20 ms.
     pub spare_lag_ms: u64,
@@ -66,8 +67,8 @@ pub struct GroupConfig {
     /// How long a receiver may take to install a snapshot that has been sent completely. The timeout doesn't apply
     /// while the receiver reports that it is still installing, which older versions never do. Default 120 s.
     pub snapshot_install_timeout_ms: u64,
-    /// After this time, a resumable transfer switches to a newer snapshot, so that the log entries after the older
-    /// snapshot can be purged. The time doubles with each switch. Default 30 min.
+    /// After this time, a resumable snapshot transfer switches to a newer snapshot, so that the log entries after the
+    /// older snapshot can be purged. The time doubles with each switch. Default 30 min.
     pub snapshot_max_hold_ms: u64,
     /// How long the log entries that follow a snapshot are kept for the receiver, after the transfer has ended. Default
     /// 60 s.
@@ -134,7 +135,7 @@ pub enum ConfigError {
         "max_command_bytes ({max_command_bytes}) must not exceed max_inflight_bytes ({max_inflight_bytes})"
     )]
     CommandAboveInflight {
-        /// The longest command.
+        /// The maximum size of a command.
         max_command_bytes: usize,
         /// The bound on bytes in flight.
         max_inflight_bytes: usize,
@@ -155,7 +156,7 @@ pub enum ConfigError {
          the leader's lease"
     )]
     QuorumTimeoutTooShort {
-        /// After how long the quorum counts as lost.
+        /// The time after which the quorum counts as lost.
         quorum_timeout_ms: u64,
         /// The longest election timeout.
         election_timeout_max_ms: u64,
@@ -175,8 +176,8 @@ pub enum ConfigError {
     Openraft(String),
 }
 
-/// The longest round trip between voters that a node's default timeouts support. A vote has to be stored and confirmed
-/// within the shortest election timeout.
+/// The longest round-trip time between voters at which elections work with a node's default timeouts. It is limited
+/// because a vote has to be stored and confirmed within the shortest election timeout.
 pub const MAX_ROUND_TRIP: Duration = Duration::from_millis(200);
 
 const MAX_INFLIGHT_BYTES: usize = 1 << 30;
@@ -185,7 +186,8 @@ const MAX_INFLIGHT_BYTES: usize = 1 << 30;
 const MAX_REST_INTERVALS: u64 = 4;
 
 impl GroupConfig {
-    /// Returns these settings for one of the initial `voters`, which starts an election at once.
+    /// Returns a copy of these settings for a replica that is one of the initial `voters` and that starts the first
+    /// election without delay.
     pub fn with_initial_voters(&self, voters: &[ReplicaId]) -> GroupConfig {
         let bootstrap = Bootstrap {
             voters: voters.to_vec(),
@@ -197,7 +199,7 @@ impl GroupConfig {
         }
     }
 
-    /// Checks the relations between the settings.
+    /// Checks the range of each setting, and the constraints between settings.
     pub fn validate(&self) -> Result<(), ConfigError> {
         let positive = [
             ("heartbeat_interval_ms", self.heartbeat_interval_ms),
@@ -286,8 +288,9 @@ impl GroupConfig {
             // A restarted leader must not campaign at once, because for one lease after a restart it may not vote, not
             // even for itself.
             enable_leader_restore: Some(false),
-            // If a replica's disk has lost synced entries, send them again. If the leader refused that replica instead,
-            // the replica would lag for the rest of the term, and nobody would notice the missing copy.
+            // If a replica's disk has lost synced entries, the leader sends them again. If the leader refused that
+            // replica instead, the replica would lag for the rest of the term, and nobody would notice the missing
+            // copy.
             allow_log_reversion: Some(true),
             ..openraft::Config::default()
         };
@@ -296,8 +299,8 @@ impl GroupConfig {
             .map_err(|e| ConfigError::Openraft(e.to_string()))
     }
 
-    /// Returns how long an acknowledgement of entries replaces a heartbeat. A follower gets no heartbeat if it has
-    /// acknowledged entries that were sent within this time.
+    /// Returns the time for which acknowledged entries make a heartbeat unnecessary. A follower gets no heartbeat if it
+    /// has acknowledged entries that were sent within this time.
     ///
     /// The time equals the heartbeat interval, but is shortened if followers would otherwise hear from their leader
     /// less than twice per election timeout.
@@ -317,8 +320,8 @@ impl GroupConfig {
         Duration::from_millis(in_time_ms.min(longest_ms).max(interval_ms))
     }
 
-    /// Returns the earliest time after its leader's last message at which a follower starts an election. This includes
-    /// the lease, which has to end first.
+    /// Returns the minimum time from a leader's last message until its follower starts an election: the lease plus the
+    /// shortest election timeout.
     pub(crate) fn first_election(&self) -> Duration {
         self.election_timeout_max() + Duration::from_millis(self.election_timeout_min_ms)
     }
@@ -347,8 +350,9 @@ pub struct LogOptions {
     /// The maximum bytes of low-lane entries in one batch, unless the entries have reached `low_deadline`. Default 256
     /// KiB.
     pub low_batch_bytes: usize,
-    /// The longest time for which entries of the low lane wait behind others. It must be far below the election
-    /// timeout, because a heartbeat's reply and a vote wait for the earlier entries of their group. Default 50 ms.
+    /// The longest time for which entries of the low lane wait behind those of the high lane. It must be far below the
+    /// election timeout, because a heartbeat's reply and a vote wait for the earlier entries of their group. Default 50
+    /// ms.
     pub low_deadline: Duration,
     /// The maximum bytes of entries in the writer's queue, for each lane. Further appends wait for room. Default 64
     /// MiB.
@@ -361,7 +365,7 @@ pub struct LogOptions {
     pub stall_timeout_ms: u64,
     /// If one write or sync takes this long, [`Hooks::on_fatal`](crate::Hooks) is called. Default 2 min.
     pub stall_abort_ms: u64,
-    /// What the node's shared clock shows at the moment when the log is opened. The node's other periodic work is
+    /// The reading of the node's shared clock at the moment when the log is opened. The node's other periodic work is
     /// aligned to that clock. Heartbeats are aligned to it too, so that they share wake-ups with that work. Default 0.
     pub tick_time: Duration,
 }

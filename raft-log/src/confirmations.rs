@@ -1,8 +1,8 @@
 //! Records which heartbeats have confirmed a group's leadership.
 //!
 //! openraft sees neither node heartbeats (`liveness/mod.rs`) nor late responses to its own heartbeats. So openraft's
-//! lease expires in a quiescent group, and in a group with distant members. This record is used instead of openraft's
-//! lease. No read relies on the record.
+//! lease expires in a quiescent group, and in a group whose members have long round trips. This record is used instead
+//! of openraft's lease. Reads never rely on the record.
 
 use std::time::Duration;
 
@@ -52,7 +52,8 @@ struct State<I> {
     /// When the group was last woken. After a wake-up, openraft's heartbeats must really be sent to the members, so
     /// node heartbeats from before the wake-up can't replace them.
     woken_at: Option<I>,
-    /// When a heartbeat of openraft was last answered from this record.
+    /// When a response to one of openraft's heartbeats was last generated from this record, instead of coming from the
+    /// member.
     responded_at: Option<I>,
 }
 
@@ -133,6 +134,9 @@ impl<R: AsyncRuntime> Confirmations<R> {
 
     /// Records that `member` has accepted a heartbeat that this leader of `term` sent at `sent`. Returns the send time
     /// of the newest heartbeat that a majority has accepted.
+    ///
+    /// Returns `None` if no majority has accepted one. Also returns `None`, and records nothing, if `term` is outdated
+    /// or the member has already accepted a newer heartbeat.
     pub(crate) fn note(
         &self,
         term: u64,
@@ -156,7 +160,8 @@ impl<R: AsyncRuntime> Confirmations<R> {
         Some(accepted)
     }
 
-    /// Makes openraft's next heartbeats go to the members, even if they have recently confirmed node heartbeats.
+    /// Makes openraft's next heartbeats really be sent to the members, even if the members have recently confirmed node
+    /// heartbeats.
     pub(crate) fn wake(&self) {
         let mut state = self.state.lock();
         state.all_members = LastTime::new(None);
@@ -169,8 +174,11 @@ impl<R: AsyncRuntime> Confirmations<R> {
         state.term == term && state.leadership.get().is_some_and(|at| at.elapsed() < self.lease)
     }
 
-    /// Whether openraft's heartbeat to `member` can be answered from this record, without waiting for the member. That
-    /// holds if the last heartbeat that the member has accepted came from `source`, and was sent within a lease.
+    /// Returns whether openraft's heartbeat to `member` can be answered from this record, without waiting for the
+    /// member. That is the case if the last heartbeat that the member has accepted in `term` is of the kind `source`,
+    /// and was sent within a lease. Node heartbeats from before the last wake-up don't count.
+    ///
+    /// If the result is true, the time is recorded in `responded_at`.
     pub(crate) fn response_counts(&self, term: u64, member: ReplicaId, source: Source) -> bool {
         let mut state = self.state.lock();
         let own = state

@@ -17,7 +17,7 @@ pub(crate) struct Contact<R: AsyncRuntime> {
     /// Whether this replica is the only voter, and so its own quorum.
     alone: AtomicBool,
     leads: AtomicBool,
-    /// Notified while the quorum is lost.
+    /// Notified each time that the node's timers find the quorum lost.
     overdue: Notify,
     /// Notified after every update that may have lowered [`Contact::age`].
     renewed: Notify,
@@ -42,7 +42,7 @@ impl<R: AsyncRuntime> Contact<R> {
         }
     }
 
-    /// Notes a message of the current leader.
+    /// Records that a message from the current leader has arrived.
     pub(crate) fn heard_now(&self) {
         let now = R::Instant::now();
         *self.last_own.lock() = Some(now);
@@ -60,8 +60,8 @@ impl<R: AsyncRuntime> Contact<R> {
         last > *self.last_own.lock()
     }
 
-    /// Makes the repeated node heartbeats that advance `shared` count as contact. Returns whether `shared` is new to
-    /// this replica.
+    /// Makes each advance of `shared` count as contact. Repeated node heartbeats advance that time. Returns whether
+    /// `shared` is new to this replica.
     pub(crate) fn share(&self, shared: &SharedTime<R::Instant>) -> bool {
         self.last.lock().share(shared)
     }
@@ -80,7 +80,8 @@ impl<R: AsyncRuntime> Contact<R> {
         self.renewed.notify_waiters();
     }
 
-    /// Returns a future that completes at the first update after this call, even if it is polled later.
+    /// Returns a future that completes when the contact is next updated. An update counts even if it happens before the
+    /// future is first polled.
     pub(crate) fn renewed(&self) -> Notified<'_> {
         self.renewed.notified()
     }
@@ -97,7 +98,8 @@ impl<R: AsyncRuntime> Contact<R> {
         self.leads.load(Relaxed)
     }
 
-    /// Completes when the node's timers next find the quorum lost, even if it is polled later.
+    /// Returns a future that completes when the node's timers next find the quorum lost, even if that happens before
+    /// the future is first polled.
     pub(crate) fn overdue(&self) -> Notified<'_> {
         self.overdue.notified()
     }
@@ -118,7 +120,7 @@ impl<R: AsyncRuntime> Contact<R> {
         has_changed
     }
 
-    /// Notes that a majority has acknowledged what this leader sent at `sent`.
+    /// Records that a majority has acknowledged a message that this leader sent at `sent`.
     pub(crate) fn acknowledged(&self, sent: R::Instant) {
         self.last.lock().raise(sent);
         self.renewed.notify_waiters();

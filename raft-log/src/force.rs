@@ -26,9 +26,9 @@ pub(crate) fn voters_record(position: LogPosition, voters: &[ReplicaId]) -> io::
     })
 }
 
-/// Returns the position and the membership for a *seed*: a state that is installed in the initial members of a group
-/// before they are opened. All members must get the same state and `index`. The term is 0, because the group has had no
-/// election.
+/// Returns the position and the encoded membership for a *seed*: a state that is installed in the initial members of a
+/// group before they are opened. All members must get the same state and `index`. The term is 0, because the group has
+/// had no election.
 pub fn seed_of(index: u64, voters: &[ReplicaId]) -> Result<(LogPosition, Bytes), MembershipError> {
     let position = LogPosition::new(0, index);
     Ok((position, membership::encode(Some(position), &of_voters(voters)?)))

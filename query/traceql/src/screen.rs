@@ -24,8 +24,8 @@ pub(crate) struct Screen {
 enum Need {
     All(Vec<Need>),
     Any(Vec<Need>),
-    /// At least this many spans match the filter with this index. Upper bounds can't be checked here, because copies of
-    /// spans make the counts too high.
+    /// At least the given number of spans match the filter with the given index in `Screen::filters`. Upper bounds
+    /// can't be checked here, because a span that was stored several times may be counted several times.
     Spans(usize, f64),
     /// A span has at least this many children.
     Children(f64),

@@ -1,4 +1,4 @@
-//! The simple search of Jaeger's API: conditions that one span has to meet.
+//! Compiles the simple search of Jaeger's API: a set of conditions that a single span must all meet.
 
 use quorate_attribute::{Comparison, Test, Value};
 use quorate_span::{Field, Filter, Kind, Scope, Status};
@@ -68,7 +68,8 @@ fn tag(key: &str, text: &str) -> Filter {
     Filter::any(derived(key, text).into_iter().chain(stored))
 }
 
-/// Jaeger shows these fields of OTLP as tags, so its users search for them as tags.
+/// Returns the filter on a field of OTLP that the tag `key` stands for, or `None` if the tag and its value stand for no
+/// such field. Jaeger shows these fields as tags, so its users search for them as tags.
 fn derived(key: &str, text: &str) -> Option<Filter> {
     let error = Status::Error.name();
     Some(match (key, text) {

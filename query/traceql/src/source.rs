@@ -50,7 +50,8 @@ pub trait Source {
     type Error;
 
     /// Yields each trace that has a matching span in the window, once, with the start of its newest matching span. The
-    /// order is by descending (start, id). That span may be an early copy instead of the final one.
+    /// order is by descending (start, id). Unlike in the other methods, the matching span may be an early copy instead
+    /// of the final one.
     fn candidates<'a>(
         &'a self,
         filter: &'a Filter,
@@ -103,10 +104,11 @@ pub trait Source {
         Ok(())
     }
 
-    /// Visits each of the given distinct traces that has spans, in no order.
+    /// Visits each of the given traces that has spans, in any order. The `ids` must be distinct.
     ///
-    /// Spans that lie wholly outside of `around` may be missing. With `only`, spans and resources may have just the
-    /// attributes with these keys, and no scope, events, links, trace state or status message.
+    /// Spans that lie wholly outside of `around` may be missing. If `only` is set, the source may omit the attributes
+    /// of spans and resources whose keys it doesn't list, as well as the scope, events, links, trace state and status
+    /// message.
     fn traces(
         &self,
         ids: &[TraceId],

@@ -11,10 +11,10 @@ pub struct SearchResult {
     pub traces: Vec<Found>,
     /// How many traces were read.
     pub inspected_traces: u64,
-    /// How many of the traces read were too large, so that only their first spans were evaluated.
+    /// The number of traces that were too large to read in full, so that only their first spans were evaluated.
     pub truncated_traces: u64,
-    /// Set if the search ended early, because it ran out of time or reached a limit on its traces or its result's size.
-    /// Traces that had begun by this time may be missing.
+    /// Set if the search ended early, because it ran out of time or reached a limit on the number of traces or on the
+    /// size of the result. The search goes from new to old, so traces that began at or before this time may be missing.
     pub searched_back_to_ns: Option<u64>,
     /// Set if the search outside of the window was cut short, for example by
     /// [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). The value is a distance from the window. A trace may be
@@ -53,7 +53,7 @@ pub struct TraceSummary {
     pub services: Vec<ServiceSummary>,
 }
 
-/// The part of one service in a trace.
+/// The counts of one service's spans in a trace.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceSummary {
     /// The name of the service.

@@ -8,7 +8,7 @@ use crate::overview::summarize;
 use crate::program::Stage;
 use crate::{necessary, traceql};
 
-/// The `{ … }` that begins a query.
+/// The first `{ … }` of a query, which selects the traces that tags are suggested from.
 #[derive(Debug)]
 pub struct TagTraces(Stage);
 
@@ -26,7 +26,7 @@ impl TagTraces {
         Ok(is_inexact.then_some(TagTraces(stage)))
     }
 
-    /// Every matching trace has a span that matches this filter.
+    /// Returns a filter that at least one span of every matching trace matches.
     pub fn filter(&self) -> Filter {
         necessary::filter(&self.0)
     }

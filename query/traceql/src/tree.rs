@@ -52,7 +52,8 @@ impl<'a> Tree<'a> {
         self.nodes[at]
     }
 
-    /// Returns a predicate for whether a span is the `relation` of any of `others`, which must be sorted.
+    /// Returns a predicate that tests whether a span has the `relation` to any of `others`, for example whether it is a
+    /// child of one of them. `others` must be sorted.
     ///
     /// The cost must not depend on the size of the trace, because this runs for each group of `by()`.
     pub(crate) fn relative_of<'b>(

@@ -1,4 +1,4 @@
-//! Arrays, events, links, scopes and missing values, whose meaning is Tempo's.
+//! Tests that queries treat arrays, events, links, scopes and missing values as Tempo does.
 
 use std::sync::Arc;
 
@@ -81,7 +81,8 @@ fn an_attribute_of_the_span_hides_that_of_the_resource() {
     );
 }
 
-/// Span 1 has `a` and `b` in one event and in one link, span 2 has them in two, and span 3 has neither events nor links.
+/// Returns three spans. In span 1, a single event has both `a = 1` and `b = 1`, and so does a single link. In span 2,
+/// these two attributes are in different events and links. Span 3 has neither events nor links.
 fn items() -> [Span; 3] {
     let with_items = |id, items: [&[(&str, i64)]; 2]| {
         let mut span = span(id, 0);

@@ -23,7 +23,7 @@ fn query(text: &str) -> MetricsQuery {
     }
 }
 
-/// Computes the query from two sources, as two groups would.
+/// Evaluates the query over two sources and merges the results, as if the traces were in two span groups.
 fn try_run(query: &MetricsQuery, spans: &[Span]) -> Result<MetricsResult, MetricsError> {
     let plan = MetricsPlan::new(query)?;
     let (even, odd): (Vec<Span>, Vec<Span>) = spans

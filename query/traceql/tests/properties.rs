@@ -243,7 +243,8 @@ fn query() -> impl Strategy<Value = String> {
     })
 }
 
-/// The definitions of the structural operators, for spans in the order of their starts.
+/// A naive implementation of the structural operators that follows their definitions. The spans must be sorted by start
+/// time.
 struct Naive<'a>(&'a [Span]);
 
 impl Naive<'_> {

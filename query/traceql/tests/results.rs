@@ -161,7 +161,8 @@ fn traceql_finds_the_traces_that_overlap_the_window() {
     }
 }
 
-/// A trace whose root `order` began a day before the window, and whose child `ship` is in it.
+/// Returns a trace whose root span `order` starts a day before the window, and whose child span `ship` is in the
+/// window.
 fn long_trace(trace: u128, window: Window) -> [Span; 2] {
     let named = |name: &str, start_ns, span| Span {
         trace_id: TraceId(trace),

@@ -1,5 +1,5 @@
-//! Spans that share an id. A trace is shown with the parents that Jaeger gives them, and TraceQL relates them as Tempo does.
-//! A test of the web UI reads the same cases.
+//! Tests spans that share an id. When a trace is displayed, such spans get the parents that Jaeger gives them, while
+//! TraceQL relates them as Tempo does. A test of the web UI reads the same cases.
 
 use quorate_attribute::Attribute;
 use quorate_span::{Kind, Span, separate_shared_ids};

@@ -1,7 +1,8 @@
 //! How the initial voters start a new group (RFT-19).
 //!
-//! openraft's `initialize` isn't used, because it refuses a replica that has voted. If the first candidate failed before
-//! it had sent an entry, its voters would never learn the membership, and none of them could stand for election.
+//! openraft's `initialize` isn't used, because it refuses a replica that has voted. If the first candidate failed
+//! before it had sent an entry, the replicas that voted for it would never learn the membership, and none of them could
+//! stand for election.
 
 use std::io;
 use std::time::Duration;

@@ -43,7 +43,7 @@ pub enum MembershipChange {
     LeaveJoint,
 }
 
-/// How well a member follows its leader.
+/// How well a member keeps up with its leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemberProgress {
     /// The member doesn't respond, or has never heard from a leader.
@@ -57,7 +57,7 @@ pub enum MemberProgress {
 /// How far a member may be behind its leader and still count as caught up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MaxLag {
-    /// The time within which the member must have received all entries that the leader has.
+    /// The time within which the member must receive all entries that the leader had at the start of the check.
     pub time: Duration,
     /// How many committed entries may still be unapplied on the member after that time. This is checked separately,
     /// because storing entries can be much faster than applying them.
@@ -80,7 +80,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Commits a change, but only if the newest membership in the log is still the one in `noted`.
+    /// Commits a change, but only if the newest membership in the log is still `noted`, which the caller has read
+    /// earlier.
     pub async fn change_membership_if(
         &self,
         noted: &GroupMembership,
@@ -111,7 +112,7 @@ impl<R: AsyncRuntime> Group<R> {
         self.change(change, timeout).await
     }
 
-    /// Probes how well `member` follows. Call this on the leader.
+    /// Checks how well `member` keeps up with the log. Call this on the leader.
     pub async fn progress_of(&self, member: ReplicaId, max_lag: MaxLag) -> MemberProgress {
         if member == self.replica() {
             return MemberProgress::CaughtUp;

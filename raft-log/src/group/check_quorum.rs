@@ -22,8 +22,8 @@ use crate::position::ReplicaId;
 use crate::type_config::log_id;
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// Probes the voters if this replica leads without a quorum. Returns whether the leader is paused, and must send
-    /// nothing else.
+    /// Starts a probe of the voters if this replica leads without a quorum and no probe is running. Returns whether the
+    /// leader is paused. A paused leader must send nothing but probes.
     pub(super) fn check_quorum(self: &Arc<Self>) -> bool {
         if !self.leads_without_quorum() {
             self.peers.flags.is_paused.store(false, Relaxed);
@@ -57,7 +57,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Whether a majority responds. If a voter is in a later term, this leader steps down.
+    /// Asks the voters for their last votes, and returns whether a majority responds. If a voter has voted for another
+    /// replica in a later term, this leader steps down and the result is false.
     async fn majority_responds(&self) -> bool {
         let status = self.status();
         let voters: BTreeSet<ReplicaId> = status.voters.iter().flatten().copied().collect();
@@ -82,8 +83,9 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Moves this replica to the term of `later`, as a rejected heartbeat would.
     ///
-    /// openraft sends no heartbeats once it has offered its leadership. So without this step, a leader would never
-    /// learn of a successor that can't connect to it. The vote is only recorded locally, so it elects nobody.
+    /// openraft sends no heartbeats after it has offered its leadership to another replica. So without this step, a
+    /// leader would never learn of a successor that can't connect to it. The vote is only recorded locally, so it
+    /// elects nobody.
     async fn enter_term_of(&self, later: LastVote) {
         let vote = StoredVote {
             term: later.term,

@@ -23,8 +23,8 @@ use crate::position::ReplicaId;
 pub(crate) type LeftRequest = (u64, ReplicaId);
 
 impl<R: AsyncRuntime> Group<R> {
-    /// Responds to the question whether a replica has left this group. The response is also `false` if this replica
-    /// can't tell.
+    /// Handles a request that asks whether a replica has left this group. The response is `false` if the replica hasn't
+    /// left, and also if this replica can't tell.
     pub(crate) async fn handle_left(&self, payload: Bytes) -> Result<Bytes, NetworkError> {
         let refused = |error: frame::FrameError| NetworkError::Refused(error.to_string());
         let (millis, replica): LeftRequest = frame::decode(&payload).map_err(refused)?;

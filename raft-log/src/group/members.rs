@@ -47,7 +47,7 @@ pub enum TransferError {
     /// Another handover or a change of the voters is under way.
     #[error("leadership is being handed over already, or the voters are changing")]
     Busy,
-    /// The target did not catch up in time. This replica still leads.
+    /// The target lacks entries, and did not catch up in time. This replica still leads.
     #[error(
         "replica {to} has not caught up, so its node may be down or slow; {}",
         describe_lag(*.matched, *.last)
@@ -92,7 +92,8 @@ fn can_change_membership<R: AsyncRuntime>(metrics: &RaftMetrics<TypeConfig<R>>) 
 type Changed<R> = ClientWriteResponse<TypeConfig<R>>;
 type ChangeFailed<R> = RaftError<TypeConfig<R>, ClientWriteError<TypeConfig<R>>>;
 
-/// A guard that ends a handover, even if the caller gives up.
+/// A guard that clears the `handing_over` flag when it is dropped, so that proposals resume even if the handover is
+/// cancelled.
 struct HandOver<'a>(&'a tokio::sync::watch::Sender<bool>);
 
 impl Drop for HandOver<'_> {
@@ -102,8 +103,8 @@ impl Drop for HandOver<'_> {
 }
 
 impl<R: AsyncRuntime> Group<R> {
-    /// Whether this replica is a voter of a committed membership that isn't joint. Until that is true, the replica that
-    /// this one replaces still counts for the majority.
+    /// Returns whether this replica is a voter in the committed membership, and that membership isn't joint. During a
+    /// move, the leaving replica counts for the majority until this is true of the joining replica.
     pub fn has_vote(&self) -> bool {
         let metrics = self.inner.raft.metrics();
         let committed = metrics.borrow_watched().committed_membership_config.clone();
@@ -146,9 +147,10 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Hands leadership to `to`, after waiting until it has the whole log.
     ///
-    /// The wait is needed because openraft's leader steps down permanently once it has offered leadership, and a
-    /// lagging target could not take over. Proposals are paused only after the target has shown that it follows. So a
-    /// target that is dead or far behind doesn't hold them up.
+    /// The wait is needed because openraft's leader steps down permanently as soon as it offers leadership, and a
+    /// lagging target could not take over. The target first has to catch up while proposals continue. Only then are
+    /// proposals paused, so that it can get the last entries. So a target that is dead or far behind doesn't delay
+    /// proposals.
     pub async fn transfer_leader(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
         let half = timeout / 2;
         let deadline = R::Instant::now() + half;
@@ -203,7 +205,8 @@ impl<R: AsyncRuntime> Group<R> {
         })
     }
 
-    /// Waits until `to` has the log up to `end`.
+    /// Waits until `to` has the log up to the index that `end` returns. Fails if that isn't so by `deadline`, or if
+    /// this replica doesn't lead.
     pub(super) async fn catch_up(
         &self,
         to: ReplicaId,
@@ -214,7 +217,7 @@ impl<R: AsyncRuntime> Group<R> {
         // Uses openraft's metrics, because the group's status is published with a delay.
         let mut metrics = self.inner.raft.metrics();
         let caught_up = async { while self.lag_of(to, &end).is_err() && metrics.changed().await.is_ok() {} };
-        // The outcome of the wait is checked below.
+        // A timeout is ignored here, because `lag_of` below reports whether the target has caught up.
         let _ = R::timeout_at(deadline, caught_up).await;
         self.lag_of(to, &end)
     }

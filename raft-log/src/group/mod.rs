@@ -1,4 +1,4 @@
-//! One group, as this node takes part in it.
+//! This node's replica of one group.
 
 mod bootstrap;
 mod changes;
@@ -105,7 +105,7 @@ impl OpenError {
     }
 }
 
-/// One group, as this node takes part in it. Cheap to clone.
+/// A handle to this node's replica of one group. Cheap to clone.
 pub struct Group<R: AsyncRuntime = TokioRuntime> {
     pub(crate) inner: Arc<GroupInner<R>>,
 }
@@ -126,7 +126,7 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     machine: Arc<MachineState>,
     view: Arc<LogView>,
     pub(crate) peers: Arc<Peers<R>>,
-    /// Bytes of commands that may be in flight.
+    /// Limits the commands in flight, with one permit for each byte.
     inflight: Arc<Semaphore>,
     /// True while leadership is being handed over: proposals wait.
     handing_over: watch::Sender<bool>,
@@ -143,7 +143,7 @@ pub(crate) struct GroupInner<R: AsyncRuntime> {
     quiescence: quiescence::Quiescence<R>,
     activity: Arc<Activity>,
     status: watch::Sender<GroupStatus>,
-    /// Notified by a task that waits for progress in the status.
+    /// A task that waits for the status to change notifies this, to ask for a prompt update.
     status_wanted: Arc<Notify>,
     leadership: watch::Sender<Leadership>,
 }
@@ -172,8 +172,8 @@ impl<R: AsyncRuntime> Group<R> {
         config.validate()?;
         let (mut recovered, state) = recover(&parts, log, machine.clone()).await?;
 
-        // A replica with a stored state waits one lease before it votes. A new replica needn't wait, because no
-        // leader's lease can depend on it.
+        // A replica that has a stored vote or log waits one lease before it votes, because it may have confirmed a
+        // leader just before it restarted. A new replica needn't wait, because no leader's lease can depend on it.
         let guard = !recovered.is_empty() && !mutant!("no_vote_guard");
         let lacks_voters = recovered.last.is_none() && state.applied().borrow().is_none();
         let bootstrap = config.bootstrap.as_ref().filter(|_| lacks_voters);
@@ -283,12 +283,13 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.view.bounds().1
     }
 
-    /// Returns the durable state of the state machine, which stays pinned until the reader is dropped.
+    /// Returns a snapshot of the state machine's durable state. The state stays pinned until the snapshot's reader is
+    /// dropped.
     pub fn snapshot(&self) -> io::Result<SnapshotOut> {
         self.inner.machine.machine.snapshot()
     }
 
-    /// Stops taking part. What is queued in the log writer is still written.
+    /// Stops this replica. Operations that are already queued in the log writer are still written.
     pub async fn shutdown(&self) {
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(log = %self.inner.log, %error, "the group did not stop cleanly");

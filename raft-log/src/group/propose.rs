@@ -50,7 +50,8 @@ pub enum ProposeError {
         /// The leader, if known.
         leader: Option<ReplicaId>,
     },
-    /// The leader could not reach a quorum before the deadline. Nothing was proposed.
+    /// The deadline passed while the leader was waiting for a quorum to renew its lease, or for a handover of
+    /// leadership to end. Nothing was proposed.
     #[error("no quorum answered within {0:.1?}")]
     NoQuorum(Duration),
     /// The leader lost its quorum: it heard from no majority for this time. Nothing was proposed.
@@ -84,8 +85,8 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Proposes a command, and waits at most `timeout` until it is committed and applied here. Dropping the future
     /// doesn't withdraw the command.
-    // `inline(never)` lets other crates reuse one compiled copy of this generic function. Boxing the future extends
-    // that to everything that it awaits.
+    // `inline(never)` lets other crates reuse one compiled copy of this generic function. Because the future is boxed,
+    // they also reuse the code of everything that it awaits.
     #[inline(never)]
     pub fn propose_within(
         &self,
@@ -187,7 +188,7 @@ impl<R: AsyncRuntime> Group<R> {
         };
         match (forward.reason, permit) {
             // Either the lease ran out under a backlog and no other replica leads yet, or a leadership transfer is
-            // under way and may fail. Both are transient.
+            // under way and may fail. Both conditions are transient, so the proposal is retried.
             (ForwardReason::LeaseExpired | ForwardReason::LeadershipTransfer, Some(permit)) => {
                 Try::Again(permit)
             }
@@ -210,8 +211,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Returns a random pause of half a heartbeat interval, give or take a quarter, so that waiting proposals do not
-    /// all retry at once.
+    /// Returns a random pause of a quarter to three quarters of the heartbeat interval, so that waiting proposals do
+    /// not all retry at once.
     pub(super) fn pause(&self) -> Duration {
         let heartbeat = self.inner.config.heartbeat_interval_ms.max(4);
         Duration::from_millis(heartbeat / 4 + R::thread_rng().next_u64() % (heartbeat / 2))

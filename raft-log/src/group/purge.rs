@@ -18,7 +18,7 @@ pub enum PurgeError {
     /// The state machine's durable state cannot be read.
     #[error("durable state: {0}")]
     Durable(io::Error),
-    /// openraft did not take note of the durable state.
+    /// openraft did not register the state machine's durable position in time.
     #[error(transparent)]
     Wait(#[from] WaitError),
     /// The group does not run.

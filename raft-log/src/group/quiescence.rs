@@ -5,11 +5,13 @@
 //!   their responses wait for the followers' disks.
 //! - **A member whose node is down** is *absent* if the other members are a majority. The leader doesn't wait for an
 //!   absent member to confirm heartbeats or to catch up, and sends it only node heartbeats (`net/absent.rs`).
-//! - **A follower** confirms a heartbeat only if it has the vote and the entries that the leader believes it to have.
-//!   Otherwise it gets an openraft heartbeat, which repairs the difference. A newer commit index is passed to openraft.
+//! - **A follower** confirms a node heartbeat only if it has the vote and the entries that the leader believes it to
+//!   have. Otherwise it gets an openraft heartbeat, which repairs the difference. If the node heartbeat has a newer
+//!   commit index, the follower passes that to openraft.
 //! - **A leader without a quorum** is named in no node heartbeat, and sends no openraft heartbeats (`check_quorum.rs`).
-//! - **A silent leader** makes a follower turn openraft's election timer on, after the lease and an election timeout. A
-//!   restarted node leads no group, so its node heartbeats name none of the groups that it led before.
+//! - **If a leader is silent** for the lease plus an election timeout, its follower turns openraft's election timer on.
+//!   That also happens if the leader's node has restarted and sends node heartbeats again: a restarted node leads no
+//!   group, so its node heartbeats name none of the groups that it led before.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -53,8 +55,8 @@ pub(crate) trait NodeHeartbeats<I> {
     /// don't have to be confirmed.
     fn confirmed(&self) -> &SharedTime<I>;
 
-    /// Whether the node of a member is down. The call also makes sure that the node gets a heartbeat in this round,
-    /// even if no group adds a part to it.
+    /// Returns whether the node of a member is down. The call also makes sure that the node gets a heartbeat in this
+    /// round, even if no group adds a part to that heartbeat.
     fn is_down(&mut self, member: ReplicaId) -> bool;
 
     fn add(&mut self, heartbeat: GroupHeartbeat);
@@ -62,15 +64,16 @@ pub(crate) trait NodeHeartbeats<I> {
 
 /// A follower's answer to its part of a node heartbeat.
 pub(crate) enum Confirmation {
-    /// The follower's state matches what the leader says.
+    /// The follower's state matches the leader's heartbeat.
     InStep,
-    /// The follower follows the leader, and passes the heartbeat on to openraft.
+    /// The follower accepts the leader, but its state is behind the heartbeat, so it passes the heartbeat on to
+    /// openraft.
     CatchingUp,
     /// The follower can't confirm the heartbeat, so the leader has to send an openraft heartbeat.
     Refused,
 }
 
-/// What the node's timer task knows of a group.
+/// The state that the node's timer task keeps for a group.
 pub(super) struct Quiescence<R: AsyncRuntime> {
     metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
     beats: Beats<R::Instant>,
@@ -91,12 +94,13 @@ struct Timers<I> {
     busy_at: Option<Option<u64>>,
     /// The last term in which this replica has offered its leadership to another.
     offered_in: Option<u64>,
-    /// Whether this replica may campaign at all. This is false for some time after a restart, and while the replica
-    /// leaves the first election of a new group to another voter.
+    /// Whether this replica may campaign at all. This is false for one lease after a restart, and while the replica
+    /// waits for another voter to start the first election of a new group.
     are_elections_allowed: bool,
     /// Whether the leader has been silent for so long that openraft has to watch for the election timeout.
     is_leader_overdue: bool,
-    /// The random election timeout. It replaces openraft's own, which has long expired in a quiescent group.
+    /// The random election timeout. It is used instead of openraft's own, because openraft doesn't see node heartbeats,
+    /// so in a quiescent group its timeout expired long ago.
     election_timeout: Duration,
     /// The time from which this replica may campaign. It is set while the replica hears from no leader.
     campaign_at: Option<I>,
@@ -134,7 +138,8 @@ impl<R: AsyncRuntime> Quiescence<R> {
 }
 
 impl<R: AsyncRuntime> GroupInner<R> {
-    /// Records that this leader has offered its leadership, which stops its node heartbeats.
+    /// Records that this leader has offered its leadership to another replica. The group is then no longer named in
+    /// node heartbeats.
     ///
     /// After an offer, openraft's leader steps down permanently and stops its own heartbeats, so that the others elect
     /// a leader even if the offer is lost. Node heartbeats have to stop for the same reason.

@@ -76,7 +76,7 @@ pub(super) fn comparison(symbol: &str) -> Option<Comparison> {
     })
 }
 
-/// The comparison that means the same when its operands change sides.
+/// Returns the comparison that has the same meaning when the operands are swapped.
 pub(super) fn mirrored(comparison: Comparison) -> Comparison {
     match comparison {
         Comparison::Less => Comparison::Greater,
@@ -118,7 +118,8 @@ fn is_nil(node: &Node<'_>) -> bool {
     matches!(node.shape, Shape::Leaf(Token::Word("nil")))
 }
 
-/// Builds the condition that a boolean expression equals `value`. An attribute may be neither true nor false.
+/// Builds the condition that a boolean expression equals `value`. An attribute is compared with `value` instead of
+/// being negated, because it may be neither true nor false.
 fn is(expression: Expression, value: bool) -> Condition {
     match expression {
         Expression::Condition(condition) if value => *condition,
@@ -129,7 +130,7 @@ fn is(expression: Expression, value: bool) -> Condition {
 
 pub(super) struct Checker<'a> {
     pub(super) query: &'a str,
-    /// The properties that were named so far, with their keys in a result.
+    /// The properties that the query has named so far, each with the key under which a result shows it.
     pub(super) shown: Vec<(Text, Property)>,
     regexes: usize,
     regex_bytes: usize,

@@ -9,7 +9,8 @@ use super::literals;
 use crate::error::{Position, QueryError, excerpt, within};
 use crate::limits::{MAX_QUERY_BYTES, MAX_TOKENS};
 
-/// The symbols. Each comes before the shorter symbols that it starts with.
+/// The operators and punctuation. A symbol is listed before any shorter symbol that is its prefix, so that the longest
+/// match is found first.
 const SYMBOLS: &[&str] = &[
     "!>>", "!<<", "&>>", "&<<", "&&", "||", "!=", "=~", "!~", ">=", "<=", ">>", "<<", "!>", "!<", "&>", "&<",
     "&~", "{", "}", "(", ")", ",", "=", ">", "<", "+", "-", "*", "/", "%", "^", "!", "|", "~",
@@ -24,7 +25,7 @@ pub(super) enum Token<'a> {
     /// A keyword or an intrinsic, with its scope if it has one.
     Word(&'a str),
     Attribute(Option<Scope>, Text),
-    /// `parent.` and an attribute.
+    /// An attribute with the prefix `parent.`.
     ParentAttribute,
     Text(Text),
     Int(i64),
@@ -124,7 +125,8 @@ fn word(text: &str) -> Scanned<'_> {
     }
 }
 
-/// Reads the key from `start` on. As in Tempo, it may contain `-`, `/` and the like, and quoted parts.
+/// Scans an attribute whose key begins at the offset `start`. As in Tempo, the key may contain quoted parts and
+/// characters such as `-` and `/`.
 fn attribute(scope: Option<Scope>, text: &str, start: usize) -> Scanned<'_> {
     let mut key = String::new();
     let mut is_quoted = false;

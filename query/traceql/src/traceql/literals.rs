@@ -1,4 +1,4 @@
-//! Strings and durations, as Go writes them.
+//! Parses string and duration literals in Go's syntax.
 
 use quorate_series::go_duration;
 use quorate_series::quote::read_escape;

@@ -16,7 +16,8 @@ use crate::property::Property;
 /// Tempo's default of the second argument of `compare()`.
 const DEFAULT_COMPARED_VALUES: usize = 10;
 
-/// What a metrics query does, in the order of its text.
+/// One step of a metrics query: a stage of the pipeline, or a comparison. The steps are listed in the order of the
+/// query's text.
 enum Element<'n, 'a> {
     Piped(&'n Node<'a>),
     /// The right side of a comparison of samples.
@@ -176,7 +177,8 @@ fn label_name(node: &Node<'_>) -> Text {
     }
 }
 
-/// Returns the label of an attribute as a query writes it, since Traces Drilldown builds queries from labels.
+/// Returns the label name of an attribute, in the syntax of a query. Grafana's Traces Drilldown needs this, because it
+/// builds queries from label names.
 pub(crate) fn attribute_label(scope: &str, key: &str) -> Text {
     if key.contains(|sign: char| sign.is_whitespace() || sign == '"' || KEY_ENDS.contains(sign)) {
         let escaped = key.replace('\\', "\\\\").replace('"', "\\\"");
@@ -185,7 +187,8 @@ pub(crate) fn attribute_label(scope: &str, key: &str) -> Text {
     format!("{scope}.{key}").into()
 }
 
-/// A constant number. A duration is in seconds, like the samples that it is compared with.
+/// Evaluates a constant number. A duration is converted to seconds, which is the unit of the samples that it is
+/// compared with.
 fn number(stages: &mut Stages<'_>, node: &Node<'_>) -> Result<f64, QueryError> {
     let (expression, found) = stages.checker.of_type(node, Type::Number)?;
     match expression {

@@ -1,4 +1,4 @@
-//! From the text of a TraceQL query to its [`Program`].
+//! Compiles the text of a TraceQL query to a [`Program`].
 
 mod conditions;
 mod lexer;

@@ -1,5 +1,5 @@
 //! Parses tokens into a tree. Span sets, aggregates and conditions share their operators and precedences, so one
-//! grammar reads all of them, and the checks decide what is allowed where.
+//! grammar reads all of them. The checks that run after parsing decide what is allowed where.
 
 use std::ops::Range;
 
@@ -44,8 +44,8 @@ pub(super) enum Shape<'a> {
     Braces(Option<Box<Node<'a>>>),
     Call(&'a str, Vec<Node<'a>>),
     Unary(&'static str, Box<Node<'a>>),
-    /// A binary operation. A metrics function with `by` is one too, with `by` as the operator and the call of `by` on
-    /// the right.
+    /// A binary operation. `rate() by(name)` is represented as one too: the operator is `by`, and the operands are the
+    /// calls `rate()` and `by(name)`.
     Binary(Box<Node<'a>>, &'static str, Box<Node<'a>>),
     /// Operands of `|`, of `&&` or of `||`.
     Chain(&'static str, Vec<Node<'a>>),
@@ -125,8 +125,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A node that ends with the last token taken. Its depth is checked here, because a chain such as `a + b + c` grows
-    /// deep in a loop, without recursion.
+    /// Builds a node that ends with the last token that was taken. The node's depth is checked here, because a chain
+    /// such as `a + b + c` is parsed in a loop, and so makes the tree deeper without recursion.
     fn node(&self, start: usize, shape: Shape<'a>) -> Result<Node<'a>, QueryError> {
         let depth = 1 + match &shape {
             Shape::Leaf(_) | Shape::Braces(None) => 0,

@@ -73,8 +73,8 @@ impl<'a> Stages<'a> {
             return Err(self.checker.misplaced(hint, "a hint such as most_recent=true"));
         };
         match (&name.shape, &value.shape) {
-            // The hint is ignored, because a search always returns the newest traces. `true` asks for these, and
-            // `false` allows any traces.
+            // The hint is ignored, because a search always returns the newest traces. That satisfies both values:
+            // `true` asks for the newest traces, and `false` allows any traces.
             (Shape::Leaf(Token::Word("most_recent")), Shape::Leaf(Token::Word("true" | "false"))) => Ok(()),
             (Shape::Leaf(Token::Word("most_recent")), _) => {
                 Err(self.checker.mistyped(value, "true or false"))
