@@ -45,7 +45,7 @@ pub struct GroupConfig {
     pub propose_timeout_ms: u64,
     /// If no majority has acknowledged a leader for this long, the leader returns [`ProposeError::QuorumLost`] and
     /// [`ReadError::QuorumLost`] instead of waiting. For other replicas, the limit is longer by two maximum election
-    /// timeouts. Default 1 s.
+    /// timeouts and an allowance for distant voters. Default 1 s.
     ///
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost

@@ -1,10 +1,10 @@
-//! A replicated log of opaque bytes: many Raft groups on a node, one log writer, one sync.
+//! A replicated log of opaque bytes. All Raft groups of a node share one log writer and its syncs.
 //!
-//! A node opens a [`RaftLog`] over a [`LogDevice`] and a [`Network`], and in it a [`Group`] per shard replica, each
-//! with its [`StateMachine`]. Commands go in by [`Group::propose`]; what is committed is applied on every replica.
-//! openraft does the consensus, and no other production crate depends on it.
+//! A node opens a [`RaftLog`] over a [`LogDevice`] and a [`Network`]. In that log, it opens a [`Group`] for each of its
+//! replicas, each with its own [`StateMachine`]. Commands are submitted with [`Group::propose`], and committed commands
+//! are applied on every replica. Consensus is implemented by openraft, on which no other production crate depends.
 //!
-//! `docs/reference/formats.md` describes the bytes, `docs/internals/invariants.md` what always holds (RFT-n).
+//! `docs/reference/formats.md` describes the formats, and `docs/internals/invariants.md` lists the invariants (RFT-n).
 
 mod activity;
 mod beats;
@@ -25,7 +25,7 @@ mod raft_log;
 mod runtime;
 mod type_config;
 
-// The state machine of the tests in `tests/`, which names this crate from outside.
+// The unit tests use the state machine from `tests/`, which refers to this crate by its external name.
 #[cfg(test)]
 extern crate self as quorate_raft_log;
 #[cfg(test)]

@@ -198,7 +198,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
         (due.into_iter().chain(quorum_due).fold(beat, Ord::min), standing)
     }
 
-    /// Turns a follower's election timer on before an election could be due. Returns the time until the next check.
+    /// Turns a follower's election timer on if the leader has been silent for so long that an election may be due, and
+    /// off otherwise. Returns the time until the next check.
     fn run_election_timer(&self, timers: &mut Timers<R::Instant>, now: R::Instant) -> Duration {
         let interval = Duration::from_millis(self.config.heartbeat_interval_ms);
         let silence = match self.contact.is_by_node_heartbeat() {
@@ -258,7 +259,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 
     /// Adds a part for each other member to the node heartbeats. Returns `None` if the group has to send openraft's
-    /// heartbeats instead.
+    /// heartbeats instead, because this replica no longer leads, has offered its leadership, or is stuck.
     fn add_heartbeats(
         &self,
         timers: &mut Timers<R::Instant>,
@@ -335,7 +336,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
             .note_accepted(heartbeat.term, heartbeat.member, sent, Source::NodeHeartbeat);
     }
 
-    /// Handles this group's part of a node heartbeat. `heard` advances whenever that heartbeat is repeated.
+    /// Handles this group's part of a node heartbeat on a follower. `heard` advances whenever that heartbeat is
+    /// repeated.
     pub(crate) fn confirm(&self, heartbeat: &GroupHeartbeat, heard: &SharedTime<R::Instant>) -> Confirmation {
         let vote = StoredVote {
             term: heartbeat.term,
@@ -401,7 +403,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
                     .is_none_or(|at| at.elapsed() > oldest)
                 && self.peers.confirmations.holds_lease(metrics.current_term)
         };
-        // The only voter needs no lease, and nobody would answer its heartbeats.
+        // A replica that is the only voter needs no lease, and nobody would answer its heartbeats.
         if self.contact.is_alone() || !is_due(&self.quiescence.metrics.borrow_watched()) {
             return;
         }
@@ -412,13 +414,14 @@ impl<R: AsyncRuntime> GroupInner<R> {
                 is_running = metrics.changed().await.is_ok();
             }
         };
-        // If the lease isn't renewed, openraft refuses the entry, and says why.
+        // A timeout is ignored here. If the lease isn't renewed, openraft refuses the next entry, and its error gives
+        // the reason.
         let _ = R::timeout(interval, renewed).await;
     }
 
-    /// Whether openraft's lease is still valid only because [`renew_lease`](Self::renew_lease) renewed it from
-    /// confirmations that have since expired. Without this check, a leader that is cut off would accept entries for
-    /// twice as long.
+    /// Returns whether openraft's lease is still valid only because [`renew_lease`](Self::renew_lease) renewed it from
+    /// confirmations that have since expired. Without this check, a leader that is cut off would accept entries for two
+    /// leases instead of one.
     pub(super) fn is_lease_outdated(&self) -> bool {
         let metrics = self.quiescence.metrics.borrow_watched();
         let confirmations = &self.peers.confirmations;

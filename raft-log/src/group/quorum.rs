@@ -112,8 +112,8 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.until_quorum_lost().await
     }
 
-    /// Waits until [`quorum_lost`](Self::quorum_lost) is `None`. A leader whose followers come back stays in its term, so
-    /// [`Group::watch`] doesn't report this.
+    /// Waits until [`quorum_lost`](Self::quorum_lost) is `None`. [`Group::watch`] can't be used for this, because a
+    /// leader's status stays the same when its followers come back.
     pub async fn until_quorum_regained(&self) {
         loop {
             let renewed = self.inner.contact.renewed();

@@ -27,7 +27,7 @@ pub enum ReadError {
     /// The leader lost its quorum: it heard from no majority for this time.
     #[error("no majority of the replicas has responded for {0:.1?}")]
     QuorumLost(Duration),
-    /// The device of the leader's log does not respond, so it gives leadership up.
+    /// The device of the leader's log does not respond, so the leader is giving up its leadership.
     #[error("the device of the leader's log does not answer")]
     Stalled,
     /// The leader did not respond.
@@ -43,17 +43,17 @@ pub(super) type ReadResult = Result<u64, ReadError>;
 impl<R: AsyncRuntime> Group<R> {
     /// Returns the index that a replica must have applied ([`wait_applied`](Self::wait_applied)) before it serves a
     /// read. The read then sees everything that was acknowledged before this call, and everything that a reader of any
-    /// replica saw before it.
+    /// replica saw before this call.
     ///
     /// A majority of the voters confirms the index. If this replica doesn't lead, it asks the leader. Concurrent
-    /// callers share one round.
+    /// callers share one round of confirmation.
     pub async fn read_index(&self, timeout: Duration) -> Result<u64, ReadError> {
         let confirm = |group: Self| async move { group.request_read_index(timeout).await };
         self.in_rounds(timeout, confirm).await
     }
 
-    /// Joins the next round. If that round times out because the caller that started it had a shorter timeout, joins
-    /// another one.
+    /// Joins the next round of confirmation. If that round times out because the caller that started it had a shorter
+    /// timeout, joins another round.
     async fn in_rounds<F>(&self, timeout: Duration, confirm: impl Fn(Self) -> F + Send + Sync) -> ReadResult
     where
         F: Future<Output = ReadResult> + Send + 'static,
@@ -118,7 +118,8 @@ impl<R: AsyncRuntime> Group<R> {
             let poll = R::timeout_at(deadline, self.poll_voters());
             match R::select2(poll, self.inner.until_unavailable()).await {
                 Select2::First(Ok(Ok(Some(index)))) => return Ok(index),
-                // Retry: messages get lost, and a replaced leader soon learns of its successor.
+                // Retry after a pause. Messages may have been lost, and if this leader has been replaced, it will soon
+                // learn of its successor.
                 Select2::First(Ok(Ok(None))) if R::Instant::now() < deadline => R::sleep(self.pause()).await,
                 Select2::First(Ok(Err(error))) => return Err(error),
                 Select2::First(_) => return Err(ReadError::NoQuorum(timeout)),

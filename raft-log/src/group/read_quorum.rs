@@ -79,8 +79,9 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Returns the leader's [`Group::read_index`] for a read that began before the votes in `others` were reported.
     ///
-    /// Returns `None` if this replica does not lead. Also returns `None` if `others` and its own vote are not a
-    /// majority, in which case more voters have to be asked.
+    /// Returns `None` if the votes in `others` and this replica's own vote are not a majority for it, in which case
+    /// more voters have to be asked. Also returns `None` if this replica does not lead, if its log's device is stalled,
+    /// if it hasn't committed an entry in its term yet, and briefly after a membership change.
     pub fn read_index_with(&self, others: &[LastVote]) -> Option<u64> {
         if let Some(index) = self.planted_read_index() {
             return Some(index);
@@ -91,7 +92,8 @@ impl<R: AsyncRuntime> Group<R> {
         self.confirmed_read_index(&self.leadership_in_metrics()?, others)
     }
 
-    /// Returns the read index, if `responses` and this replica's own vote confirm that it leads.
+    /// Returns the read index, if `responses` and this replica's own vote confirm that it leads, and it has committed
+    /// an entry in its term.
     pub(super) fn confirmed_read_index(&self, lead: &Leadership, responses: &[LastVote]) -> Option<u64> {
         let own = self.last_vote()?;
         if (own.term, own.leader) != (lead.term, own.replica) || lead.voters.is_empty() {

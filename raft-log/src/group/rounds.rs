@@ -1,6 +1,7 @@
 //! Batches concurrent reads into rounds of leadership confirmation.
 //!
-//! A caller joins the round that has not started yet, because a running round may have taken its index before the call.
+//! A caller joins the round that has not started yet, because a running round may have determined its read index before
+//! the call.
 //!
 //! A round belongs to all its callers, and keeps running while any of them waits. Suppose instead that it were
 //! cancelled when the caller that started it gives up. Then each new round would be started by the caller with the
@@ -19,7 +20,8 @@ type ReadRound<T> = BoxFuture<'static, T>;
 pub(super) struct ReadRounds<T>(Arc<Inner<T>>);
 
 struct Inner<T> {
-    /// The round that callers can still join. The reference is weak, because a round holds its group.
+    /// The round that callers can still join. The reference is weak, because a round holds a reference to its group,
+    /// which would make a cycle.
     next: Mutex<Option<WeakShared<ReadRound<T>>>>,
     running: tokio::sync::Mutex<()>,
 }

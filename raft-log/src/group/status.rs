@@ -20,23 +20,23 @@ use crate::type_config::{TypeConfig, position};
 /// Called once for a group that stopped because of an error, with the reason.
 pub(crate) type OnGroupFatal = Arc<dyn Fn(GroupId, ReplicaId, &str) + Send + Sync>;
 
-/// The minimum interval between notifications of watchers about the log's progress. New leaders and members are
-/// reported at once. While the group is kept alive by node heartbeats and no task waits for progress, watchers are
-/// notified only as often as those heartbeats are sent.
+/// The interval at which watchers are notified of the log's progress. New leaders and members are reported at once.
+/// While heartbeats keep confirming the leader and no task waits for progress, the longer interval
+/// `GroupConfig::heartbeat_rest` applies instead.
 const GATHER: Duration = Duration::from_millis(60);
 
 /// The role of a replica in its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Role {
-    /// Takes part without a vote, or is not a member.
+    /// The replica is a member without a vote, or is not a member.
     Learner,
-    /// Follows a leader, or waits for one.
+    /// The replica follows a leader, or waits for one.
     Follower,
-    /// Asks for votes.
+    /// The replica asks for votes.
     Candidate,
     /// The replica leads. Only [`Group::read_index`] can tell whether a quorum still follows it.
     Leader,
-    /// Has stopped.
+    /// The replica has stopped.
     Stopped,
 }
 
@@ -101,10 +101,10 @@ impl From<&GroupStatus> for Leadership {
     }
 }
 
-/// A condition that did not come true in time.
+/// Why a wait for a condition failed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum WaitError {
-    /// The time is over.
+    /// The wait timed out.
     #[error("not within {timeout:?}: {what}; last seen: {last}")]
     Timeout {
         /// What was waited for.
@@ -180,7 +180,8 @@ fn from_metrics<R: AsyncRuntime>(log: LogKey, metrics: &RaftMetrics<TypeConfig<R
     }
 }
 
-/// Publishes openraft's metrics to the watchers, and detects a group that has died.
+/// Starts a task that publishes openraft's metrics to the watchers as a status, and that calls `on_fatal` if the group
+/// stops because of an error.
 pub(super) fn follow<R: AsyncRuntime>(
     inner: &Arc<GroupInner<R>>,
     on_fatal: OnGroupFatal,
@@ -284,7 +285,7 @@ fn replace<T: PartialEq>(last: &mut T, new: T) -> bool {
 }
 
 impl<R: AsyncRuntime> Group<R> {
-    /// The state now.
+    /// Returns the current status.
     pub fn status(&self) -> GroupStatus {
         self.inner.status()
     }
@@ -294,7 +295,8 @@ impl<R: AsyncRuntime> Group<R> {
         self.inner.status.subscribe()
     }
 
-    /// Watches elections. Unlike [`Group::watch`], it doesn't wake its task for entries.
+    /// Watches the role, the term and the leader. Unlike with [`Group::watch`], new entries don't wake the watching
+    /// task.
     pub fn watch_leadership(&self) -> watch::Receiver<Leadership> {
         self.inner.leadership.subscribe()
     }

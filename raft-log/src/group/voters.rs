@@ -16,7 +16,7 @@ use crate::position::ReplicaId;
 
 impl<R: AsyncRuntime> Group<R> {
     /// Returns the read index of this leader as soon as enough voters have said that they follow it. Returns `None` if
-    /// too few follow it or too few respond.
+    /// too few follow it or too few respond, and also if its term ends before it has committed an entry.
     pub(super) async fn poll_voters(&self) -> Result<Option<u64>, ReadError> {
         let lead = self.lead().await?;
         if !self.has_committed_in(lead.term).await {
@@ -39,7 +39,7 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// This replica's leadership, read from openraft's core after this call began.
     async fn lead(&self) -> Result<Leadership, ReadError> {
-        // `with_raft_state` isn't used, because it logs an error when the reader has given up.
+        // `with_raft_state` isn't used, because it logs an error if the caller has stopped waiting for the result.
         let (reply, received) = tokio::sync::oneshot::channel();
         let sent = self.inner.raft.external_request(|state| {
             let membership = state.membership_state.effective().membership();
@@ -88,7 +88,8 @@ impl<R: AsyncRuntime> Group<R> {
         }
     }
 
-    /// Asks a voter whose release lacks `Control::LastVote`.
+    /// Gets the last vote of a voter whose release lacks `Control::LastVote`. It sends a pre-vote request, because the
+    /// reply contains that vote.
     async fn poll_older_voter(&self, voter: ReplicaId) -> Option<LastVote> {
         let payload = frame::encode(&VoteCall::probe(self.replica())).ok()?;
         let response = self

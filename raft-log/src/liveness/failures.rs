@@ -16,8 +16,8 @@ pub(super) enum Peer {
     Replica(Target),
 }
 
-/// How long a peer must be silent to count as down. Until then, each group keeps trying to reach it. Failovers have
-/// finished within this time.
+/// How long a peer must be silent to count as down. Until then, each group keeps trying to reach it. The time is long
+/// enough for failovers to finish first.
 const DOWN_AFTER: Duration = Duration::from_secs(2);
 
 /// Heartbeats to one peer that have failed in a row.
@@ -36,8 +36,8 @@ impl<I: Instant> FailingPeers<I> {
         Self(BTreeMap::new())
     }
 
-    /// Records that the heartbeat which was sent at `sent` got no response. The next heartbeat is sent within `lease`,
-    /// so the record expires after two leases.
+    /// Records that the heartbeat which was sent at `sent` got no response. The record expires after two leases. That
+    /// is long enough to link it to the next failure, because the next heartbeat is sent within one `lease`.
     pub(super) fn note_failure(&mut self, peer: Peer, sent: I, lease: Duration) {
         let known = self.0.get(&peer).filter(|known| sent < known.valid_until);
         let failures = Failures {

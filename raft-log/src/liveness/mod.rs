@@ -1,15 +1,15 @@
-//! The timers of all groups of a node, and one heartbeat for each peer.
+//! Runs the timers of all groups of a node, and sends one heartbeat to each peer.
 //!
-//! A *node heartbeat* has one part for each group that this node leads and the peer follows. The part says what that
-//! group's own heartbeat would say. The peer compares each part with its replica, and responds with the groups that it
-//! can't confirm. Neither side wakes a group to do this, so an idle group is *quiescent*: it has no timer, runs no
-//! task, and sends no message. While all groups of a node are quiescent, the same messages are repeated without
-//! checking the groups ([`crate::activity`]). They are repeated even if a peer is down. The heartbeat to that peer then
-//! only serves to detect its return.
+//! A *node heartbeat* has one part for each group that has its leader on this node and a follower on the peer. The part
+//! says what that group's own heartbeat would say. The peer compares each part with its replica, and responds with the
+//! groups that it can't confirm. Neither side wakes a group to do this, so an idle group is *quiescent*: it has no
+//! timer, runs no task, and sends no message. While all groups of a node are quiescent, the same messages are repeated
+//! without checking the groups ([`crate::activity`]). They are repeated even if a peer is down. The heartbeat to that
+//! peer then only serves to detect its return.
 //!
-//! The replicas don't negotiate quiescence. A group stays quiescent only for as long as its leader keeps naming it and
-//! its followers keep confirming. If anything is uncertain, the group falls back to Raft's own heartbeats or to an
-//! election (`group/quiescence.rs`).
+//! The replicas don't negotiate quiescence. A group stays quiescent only for as long as its leader keeps naming it in
+//! node heartbeats and its followers keep confirming them. If anything is uncertain, the group falls back to Raft's own
+//! heartbeats or to an election (`group/quiescence.rs`).
 
 mod failures;
 mod receiver;
@@ -59,7 +59,7 @@ impl<R: AsyncRuntime> Liveness<R> {
 
     /// Runs the timers of a group for as long as it exists.
     pub(crate) fn add(&self, group: &Group<R>) {
-        // The task outlives this handle, unless the runtime is stopping.
+        // An error can be ignored: the task outlives this handle, so sending fails only if the runtime is stopping.
         let _ = self.0.send(Arc::downgrade(&group.inner));
     }
 }
@@ -77,10 +77,11 @@ struct Timers<R: AsyncRuntime> {
 struct Idle<R: AsyncRuntime> {
     version: Version,
     until: R::Instant,
-    /// The time between two rounds.
+    /// The time between two rounds of heartbeats.
     rest: Duration,
     round: Arc<HeartbeatRound<R>>,
-    /// For the groups that this node follows: when their leaders were last heard from, and how long they may be silent.
+    /// For the groups whose replica on this node is a follower: when their leaders were last heard from, and how long
+    /// those leaders may be silent.
     leaders: Vec<(SharedTime<R::Instant>, Duration)>,
 }
 
@@ -141,8 +142,9 @@ impl<R: AsyncRuntime> Timers<R> {
         }
     }
 
-    /// Repeats the last round of heartbeats, provided that no group has changed and no other timer can be due before
-    /// the next round. Returns the time of the next round.
+    /// Repeats the last round of heartbeats, and returns the time of the next round. Sends nothing and returns `None`
+    /// if the groups have to be checked instead: because a group is active or has changed, the periodic recheck is due,
+    /// or a leader could become overdue before the next round.
     fn repeat(&self, now: R::Instant) -> Option<R::Instant> {
         let idle = self.idle.as_ref()?;
         let beat = self.beats.next(now, idle.rest);

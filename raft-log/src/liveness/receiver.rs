@@ -55,7 +55,7 @@ impl<R: AsyncRuntime> HeartbeatReceiver<R> {
             known.heard.raise(now);
             return frame::encode(&unconfirmed).map_err(refused);
         }
-        // The shared time of a known heartbeat is reused, because the node's timers watch it.
+        // If this heartbeat was confirmed before, its shared time is reused, because the node's timers watch that time.
         let heard = position.map_or_else(SharedTime::new, |position| confirmed.swap_remove(position).heard);
         confirmed.retain(|known| age(known) < 2 * RECHECK_AFTER);
 

@@ -100,12 +100,12 @@ pub(super) struct HeartbeatRound<R: AsyncRuntime> {
     pub(super) confirmed: SharedTime<R::Instant>,
 }
 
-/// The responses to one sending of a round.
+/// The responses that have arrived since a round was sent. Each repetition of the round has its own tally.
 #[derive(Default)]
 struct Tally {
     responses: usize,
     has_failed: bool,
-    /// The messages that were confirmed without their groups being notified.
+    /// The indexes of the messages that were confirmed, but whose groups haven't been notified.
     unnotified: Vec<usize>,
 }
 
@@ -143,8 +143,8 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         self.spawn(round, now, false);
     }
 
-    /// Sends a round again. The groups are notified of the responses only if some peer fails to confirm one of its
-    /// groups.
+    /// Sends a round again. As long as all peers confirm all groups, only the round's shared time advances. Otherwise
+    /// the groups are notified of the responses.
     pub(super) fn repeat(self: &Arc<Self>, round: &Arc<HeartbeatRound<R>>, now: R::Instant) {
         self.spawn(round, now, true);
     }
@@ -222,8 +222,9 @@ impl<R: AsyncRuntime> HeartbeatSender<R> {
         }
     }
 
-    /// Whether the peer may run a version without node heartbeats. Such a version refuses a node heartbeat as a whole,
-    /// and its refusal may come too late to be seen.
+    /// Returns whether the peer may run a version without node heartbeats. Such a version refuses a node heartbeat as a
+    /// whole. A timeout counts too, unless the peer is known to support node heartbeats, because the refusal may have
+    /// come too late to be seen.
     fn may_be_older(&self, peer: Peer, response: &Result<Unconfirmed, NetworkError>) -> bool {
         let mut responsive = self.responsive.lock();
         match response {

@@ -1,4 +1,4 @@
-//! Opening the one database of a node.
+//! Opens the node's RocksDB database.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +16,8 @@ use super::wal::{self, LogDamage};
 /// (`VersionSet::ProcessManifestWrites`).
 const MANIFEST_FAILED: &str = "Error in committing version edit to MANIFEST";
 
-/// RocksDB warns with these words when it has chosen the size of a buffer. Nothing is wrong.
+/// RocksDB warns with these words when it has chosen the size of a buffer. The message is harmless, so it is logged at
+/// debug level.
 const PREFETCH_CHOSEN: &str = "Tail prefetch size";
 
 /// Why a database can't be opened.
@@ -25,13 +26,14 @@ pub enum DatabaseError {
     /// The database's write-ahead log can't be used.
     #[error(transparent)]
     Log(#[from] LogDamage),
-    /// RocksDB refused.
+    /// RocksDB returned an error.
     #[error(transparent)]
     RocksDb(#[from] rocksdb::Error),
 }
 
 impl DatabaseError {
-    /// Whether the stored data is damaged. Otherwise the disk or the caller is to blame, and another try may help.
+    /// Returns whether the stored data is damaged. Otherwise the cause lies with the disk or the caller, and a retry
+    /// may help.
     pub fn is_damage(&self) -> bool {
         match self {
             DatabaseError::Log(damage) => !matches!(damage, LogDamage::Io { .. }),
@@ -40,8 +42,9 @@ impl DatabaseError {
     }
 }
 
-/// Opens a database as the log's guarantees need it: with [`tune_database`], and with its torn tail cut off if a
-/// power cut left one. While it is open, the process ends when RocksDB can't write its manifest.
+/// Opens a database in the way that the log's guarantees require. It applies [`tune_database`], and cuts off the
+/// journal's torn tail, which is an incomplete write that a power cut has left. While the database is open, the process
+/// aborts if RocksDB can't write its manifest.
 pub fn open_database(
     mut options: Options,
     directory: &Path,

@@ -47,7 +47,7 @@ pub enum DeviceOp {
     Truncate(LogKey, u64),
     /// Removes the entries in this range of indexes, and records the position of the last removed entry.
     Purge(LogKey, Range<u64>, LogPosition),
-    /// Removes everything of one replica.
+    /// Removes everything that is stored for one replica.
     Erase(LogKey),
     /// Rows of other parts of the node, written in the same batch.
     Rider(Vec<RiderRow>),

@@ -29,7 +29,7 @@ pub(crate) fn decode(key: &[u8]) -> Option<(LogKey, LogPosition, EntryKind)> {
     Some((log, position, EntryKind::from_u8(kind)?))
 }
 
-/// The smallest key of index `index`, whatever its term and kind.
+/// Returns a key that sorts just before all keys of the entry at `index`, whatever its term and kind.
 pub(crate) fn from_index(log: LogKey, index: u64) -> [u8; 20] {
     let mut key = [0; 20];
     key[..12].copy_from_slice(&prefix(log));

@@ -21,7 +21,7 @@ const PROBLEMS_MAX: usize = 100;
 /// What is stored of one log.
 #[derive(Debug, Clone, Default)]
 pub struct LogReport {
-    /// The vote given last.
+    /// The replica's last vote.
     pub vote: Option<StoredVote>,
     /// The last position that is known to be committed.
     pub committed: Option<LogPosition>,
@@ -162,7 +162,7 @@ pub fn inspect_logs(
 fn read_journal(db: &Db, logs: &mut BTreeMap<LogKey, LogReport>) -> io::Result<Index> {
     let mut journal = Index::default();
     let read = journal.replay(db);
-    // A torn tail is no error here, because the caller checks `torn_tail` itself.
+    // If the journal has a torn tail, the error is ignored here, because the caller checks `torn_tail` itself.
     if read.is_err() && super::wal::torn_tail(db.path()).is_ok_and(|torn| torn.is_empty()) {
         read?;
     }

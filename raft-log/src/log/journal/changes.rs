@@ -26,8 +26,8 @@ pub(in crate::log) struct Marks {
     pub purged: Option<LogPosition>,
     /// The index from which the journal supersedes the database's entries.
     pub from: Option<u64>,
-    /// The number of erasures of this log that haven't reached the database. While it isn't zero, the database's rows
-    /// of this log are ignored.
+    /// The number of times that this log was erased in the journal, but not yet in the database. While the number isn't
+    /// zero, the database's rows of this log are ignored.
     pub erasures: u32,
 }
 
