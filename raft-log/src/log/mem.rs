@@ -30,7 +30,8 @@ struct DiskState {
     live: Content,
     /// Written but not synced, in order.
     unsynced: VecDeque<DeviceOp>,
-    /// The number of mounts so far. A device of an earlier mount fails all operations.
+    /// A counter that each mount and each power cut increments. A device that was mounted at an earlier count fails all
+    /// operations.
     mounted: u64,
     hold_syncs: bool,
     /// The number of syncs that are waiting for `release_syncs`.

@@ -5,8 +5,8 @@
 //! switches.
 //!
 //! A sync takes longer the more bytes it covers, so a batch takes only a few entries of the low lane. Later operations
-//! overtake the remaining low-lane entries, until those reach their deadline. The operations of one log keep their
-//! order, and a rider (`DeviceOp::Rider`) never overtakes another operation (RFT-18).
+//! overtake the remaining low-lane entries, until those entries have waited for `low_deadline`. The operations of one
+//! log keep their order, and a rider (`DeviceOp::Rider`) never overtakes another operation (RFT-18).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -20,7 +20,8 @@ use super::request::Request;
 use crate::config::LogOptions;
 use crate::position::LogKey;
 
-/// The approximate maximum time for which an operation that needs no sync waits for an operation that needs one.
+/// An operation that needs no sync waits to be written together with one that does. This is the approximate limit of
+/// that wait.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// How long a writer that was idle waits for more entries before it writes. The nodes' periodic work is aligned in
@@ -90,7 +91,8 @@ impl Queue {
         true
     }
 
-    /// Refuses new operations. Queued ones are still handed out.
+    /// Closes the queue, so that new operations are refused. The writer still gets the operations that are already
+    /// queued.
     pub(super) fn close(&self) {
         self.state.lock().closed = true;
         self.thread.notify_one();
@@ -109,7 +111,8 @@ impl Queue {
         drop(waiting);
     }
 
-    /// The next batch; `None` once the queue is closed and empty. Blocks the thread.
+    /// Blocks the thread until the next batch is due, and returns it. Returns `None` when the queue is closed and
+    /// empty.
     pub(super) fn next_blocking(&self) -> Option<Vec<Request>> {
         let mut state = self.state.lock();
         let mut may_wait = true;
@@ -151,7 +154,7 @@ impl State {
         Look::Batch(self.take_batch(options))
     }
 
-    /// Takes at least one operation, if any waits.
+    /// Takes the next batch from the queue. The batch has at least one operation, unless the queue is empty.
     fn take_batch(&mut self, options: &LogOptions) -> Vec<Request> {
         let is_high_append = |request: &Request| request.lane == Lane::High && request.bytes > 0;
         let high_waits = self.waiting.iter().any(|(request, _)| is_high_append(request));

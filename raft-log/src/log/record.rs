@@ -8,11 +8,11 @@ use crate::membership;
 use crate::position::LogPosition;
 use crate::type_config::{Command, Entry, EntryPayload, log_id, position};
 
-/// What an entry carries. The numbers are stored and sent.
+/// The kind of an entry's payload. The numbers are part of the disk and wire formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 #[repr(u8)]
 pub enum EntryKind {
-    /// Nothing: a new leader's first entry.
+    /// No payload. A new leader's first entry is of this kind.
     Blank = 0,
     /// A command for the state machine.
     Command = 1,

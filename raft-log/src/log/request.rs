@@ -20,7 +20,7 @@ pub(super) struct Request {
     pub(super) lane: Lane,
     /// The number of permits that this request holds in its lane's share of the queue.
     pub(super) permits: u32,
-    /// The view to notify once this append is written, and the number of the append.
+    /// The view to notify when this append has been written, and the sequence number that the view gave the append.
     pub(super) append: Option<(Arc<LogView>, u64)>,
     pub(super) done: Option<Done>,
 }

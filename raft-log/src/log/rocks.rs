@@ -23,7 +23,7 @@ pub const ENTRIES_CF: &str = "raft-entries";
 /// Column family of votes, committed and purged positions.
 pub const STATE_CF: &str = "raft-state";
 
-/// A file that is written in the background is synced after this many bytes.
+/// RocksDB syncs a file that it writes in the background each time the file has grown by this many bytes.
 const BACKGROUND_SYNC_BYTES: u64 = 1 << 20;
 
 pub(super) type Db = DBWithThreadMode<MultiThreaded>;
@@ -31,7 +31,7 @@ pub(super) type Db = DBWithThreadMode<MultiThreaded>;
 /// The log's column families, for the node that opens the database.
 pub fn column_families() -> Vec<ColumnFamilyDescriptor> {
     let mut entries = Options::default();
-    // Payloads are compressed or dense already, and an entry is read back rarely.
+    // Compression isn't worth it: payloads are compressed or dense already, and an entry is rarely read back.
     entries.set_compression_type(DBCompressionType::None);
     entries.set_write_buffer_size(64 << 20);
     entries.set_max_write_buffer_number(4);
@@ -69,7 +69,7 @@ pub struct RocksDevice {
 }
 
 impl RocksDevice {
-    /// Uses the column families of `db`, which [`column_families`] described.
+    /// Creates a device over `db`. Fails unless `db` has the column families that [`column_families`] returns.
     pub fn new(db: Arc<Db>) -> io::Result<Self> {
         let device = Self { db };
         device.cf(ENTRIES_CF)?;
@@ -89,7 +89,7 @@ impl RocksDevice {
             .map_err(failed)
     }
 
-    /// As [`LogDevice::read`], but damaged and missing entries count as entries without content.
+    /// For a planted bug: like [`LogDevice::read`], but returns blank entries in place of damaged and missing ones.
     fn read_over_damage(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Record>> {
         let mut options = ReadOptions::default();
         options.set_iterate_upper_bound(entry_key::end(log));
@@ -310,9 +310,11 @@ impl LogDevice for RocksDevice {
         Ok(logs)
     }
 
-    /// Drops the files that hold only purged entries. The drop is durable at once. That is safe, because the row with
-    /// the purged position is durable too: rows are visible only after their sync. Deleted keys below that position may
-    /// reappear if a dropped file held their deletion, but nothing reads below that position (RFT-4).
+    /// Drops the files that hold only purged entries.
+    ///
+    /// The drop is durable at once. That is safe, because the row with the purged position is durable too: rows are
+    /// visible only after their sync. Deleted keys below that position may reappear if a dropped file held their
+    /// tombstones, but nothing reads below that position (RFT-4).
     fn reclaim(&self) -> io::Result<()> {
         let entries = self.cf(ENTRIES_CF)?;
         for log in self.logs()? {

@@ -1,4 +1,4 @@
-//! What RocksDB keeps over a restart, and what it refuses.
+//! Tests what the RocksDB device keeps across a restart, and what it refuses.
 
 use bytes::Bytes;
 use rocksdb::{DBWithThreadMode, MultiThreaded, Options};

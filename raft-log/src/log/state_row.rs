@@ -1,8 +1,8 @@
-//! Rows of the state column family: a replica's vote, committed and purged positions.
+//! The rows of the state column family, which hold a replica's vote and its committed and purged positions.
 //!
-//! Key: `group u32, replica u64, field u8`, big-endian. Value: `u8 version = 1`, the field's
-//! integers little-endian, `u32 crc32c` of key and value before it, so that a row under the wrong
-//! key is noticed as well.
+//! - Key: `group u32, replica u64, field u8`, big-endian.
+//! - Value: `u8 version = 1`, the field's integers in little-endian order, and `u32 crc32c`. The checksum covers the
+//!   key and the preceding bytes of the value, so that a row under the wrong key is detected as well.
 
 use std::io;
 
@@ -13,7 +13,7 @@ const VERSION: u8 = 1;
 /// Bytes of a key.
 pub(crate) const KEY_LEN: usize = 13;
 
-/// Which fact a row holds. The numbers are stored.
+/// The field that a row holds. The numbers are part of the disk format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Field {

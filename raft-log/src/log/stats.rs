@@ -5,7 +5,8 @@ use std::time::Duration;
 
 const BUCKETS: usize = 26;
 
-/// Counts of durations in buckets whose upper bounds double, from 1 µs to 16 s and above.
+/// A histogram of durations. The buckets' upper bounds double from 1 µs to about 16 s, and a last bucket holds all
+/// longer durations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Histogram {
     /// Each bucket's inclusive upper bound in µs, and its count. The counts are not cumulative. The last bound is
@@ -20,7 +21,7 @@ pub struct Histogram {
 /// What the log writer did so far, and what it is doing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WriterStats {
-    /// Time of each batch, with its sync.
+    /// The time that each batch took to write, including its sync.
     pub sync: Histogram,
     /// Batches written.
     pub batches: u64,
@@ -70,7 +71,7 @@ impl Counters {
 
     /// Records that a batch is being written to the device.
     pub(crate) fn writes(&self) {
-        // Only the writer changes these two.
+        // Only the writer changes `writing` and `batches`, so the separate load and store can't race.
         self.writing.store(self.batches.load(Relaxed) + 1, Relaxed);
     }
 

@@ -1,4 +1,4 @@
-//! openraft's log storage of one group over the shared writer.
+//! Implements openraft's log storage for one group, on top of the node's shared log writer.
 
 use std::fmt::Debug;
 use std::io;
@@ -65,7 +65,8 @@ impl<R> LogStore<R> {
     /// Like [`LogView::read`], but fails if an entry that should exist is missing.
     async fn read(&self, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<Record>> {
         let records = self.view.read(range.clone(), max_bytes).await?;
-        // The bounds are checked after the read, because a purge or truncation may have come between.
+        // The bounds are checked after the read, because a purge or truncation may have removed entries during the
+        // read.
         let existing = self.view.existing(&range);
         let found = records.first().map(|record| record.position.index);
         if !existing.is_empty() && found.is_none_or(|found| found > existing.start) {

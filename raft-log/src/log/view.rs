@@ -31,7 +31,8 @@ struct State {
     first: u64,
     /// The newest entry, or `purged` if there is none.
     last: Option<LogPosition>,
-    /// The newest entries without holes, ending at `last`; each with the number of its append.
+    /// The newest entries, which are consecutive and end at `last`. Each is paired with the sequence number of the
+    /// append that added it.
     tail: VecDeque<(Record, u64)>,
     tail_bytes: usize,
     /// Entries below this index are not expected to be read again.
@@ -39,9 +40,9 @@ struct State {
     /// The index of the newest membership that was appended since the log was opened. If that entry is truncated, this
     /// becomes `u64::MAX`, which means that the newest membership is unknown.
     members: Option<u64>,
-    /// Number of the newest append.
+    /// The sequence number of the newest append.
     appended: u64,
-    /// Number of the newest append the device has.
+    /// The sequence number of the newest append that has been written to the device.
     written: u64,
 }
 
@@ -118,7 +119,7 @@ impl LogView {
         range.start.max(state.first)..range.end.min(end)
     }
 
-    /// Whether the membership at `index` is still the newest one.
+    /// Returns whether the membership at `index` is known to still be the newest one.
     pub(crate) fn has_no_members_after(&self, index: Option<u64>) -> bool {
         self.state.lock().members <= index
     }
@@ -180,12 +181,13 @@ impl LogView {
         self.evict(&mut state);
     }
 
-    /// Whether this replica leads or wants to, as far as its vote shows.
+    /// Returns whether this replica's last vote was for itself, which means that it is or was a candidate or the leader
+    /// in that term.
     pub(crate) fn has_voted_for_itself(&self) -> bool {
         self.vote().is_some_and(|vote| vote.voted_for == self.log.replica)
     }
 
-    /// Drops written entries that are released or beyond the bound.
+    /// Drops written entries from memory if they have been released, or while the tail exceeds `tail_bytes`.
     fn evict(&self, state: &mut State) {
         while let Some((record, number)) = state.tail.front()
             && *number <= state.written
@@ -196,7 +198,8 @@ impl LogView {
         }
     }
 
-    /// Forgets the entries after `last`, if there are any. Returns the first index forgotten.
+    /// Forgets the entries after `last`, if there are any. Returns the index that follows `last`, or 0 if `last` is
+    /// `None`.
     pub(crate) fn truncate(&self, last: Option<LogPosition>) -> u64 {
         let mut state = self.state.lock();
         let from = last.map_or(0, |last| last.index + 1);

@@ -45,7 +45,8 @@ impl Marks {
         self.erasures > 0 && Marks { erasures: 0, ..*self } == Marks::default()
     }
 
-    /// The effective vote and positions, given that the database has `stored`.
+    /// Returns the effective vote and positions: those of these marks, or those of the database (`stored`) where a mark
+    /// isn't set.
     pub(super) fn over(&self, stored: &RecoveredLog) -> RecoveredLog {
         RecoveredLog {
             vote: self.vote.or(stored.vote),

@@ -1,4 +1,4 @@
-//! The in-memory index of the segments, for all logs. It is rebuilt from them at startup.
+//! The in-memory index of the segments, for all logs. It is rebuilt from the segments at startup.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,7 +15,7 @@ use crate::position::LogKey;
 #[derive(Default)]
 pub(in crate::log) struct Index {
     pub(super) logs: BTreeMap<LogKey, Changes>,
-    /// Bytes of records, by segment.
+    /// The total size of the records in each segment, keyed by segment number.
     pub(super) sizes: BTreeMap<u32, u64>,
 }
 
@@ -76,7 +76,8 @@ impl Index {
         self.logs.get(&log).map_or(0..0, held)
     }
 
-    /// Returns the locations of the entries from the start of `range`, until their size exceeds `max_bytes`.
+    /// Returns the locations of the entries from the start of `range`. Stops after the entry that takes their total
+    /// size beyond `max_bytes`. The result is empty if the journal doesn't hold the first entry.
     pub(super) fn locations(&self, log: LogKey, range: Range<u64>, max_bytes: usize) -> Vec<Location> {
         let held = self.held(log);
         let Some(changes) = self.logs.get(&log).filter(|_| held.contains(&range.start)) else {
@@ -93,7 +94,8 @@ impl Index {
         fitting.collect()
     }
 
-    /// Calls `visit` with each entry of a log. Stops and returns `false` when `visit` does.
+    /// Calls `visit` with each entry that the journal holds for a log. If `visit` returns `false`, stops and returns
+    /// `false`.
     pub(in crate::log) fn visit(
         &self,
         db: &Db,
@@ -112,8 +114,8 @@ impl Index {
     /// Returns the oldest segments that are worth removing.
     ///
     /// Removing a segment means rewriting its live entries. So a segment qualifies only if nearly all its entries are
-    /// purged, or if most of the journal from this segment on is purged data. A segment that was closed early counts as
-    /// having the size `segment_bytes`, so that small segments don't pile up.
+    /// purged, or if at least two thirds of the journal from this segment on is purged data. For the first condition, a
+    /// segment that was closed early counts as having the size `segment_bytes`, so that small segments don't pile up.
     pub(super) fn spent_segments(&self, segment_bytes: u64) -> Vec<u32> {
         let mut live: BTreeMap<u32, u64> = BTreeMap::new();
         for changes in self.logs.values() {

@@ -5,8 +5,8 @@
 //! entries' locations in memory. Before an old segment is removed, its few remaining entries move to the database.
 //!
 //! So a log consists of its state in the database, with all *steps* (appends, votes, truncations and so on) in the
-//! segments applied on top. The database may already reflect some later steps, but replaying those again gives the same
-//! log.
+//! segments applied on top. The database may already reflect some steps that are still in the segments, but replaying
+//! those steps gives the same log.
 
 mod changes;
 mod index;
@@ -60,10 +60,12 @@ struct End {
     segment: u32,
     length: u64,
     is_synced: bool,
-    /// The riders that wait for the next sync. They must not become durable before what was written ahead of them.
+    /// The riders (`RiderRow`) that wait for the next sync. They must not become durable before the operations that
+    /// were written ahead of them.
     riders: Vec<DeviceOp>,
     /// Whether entries were purged since the last sync. Purged entries can't be applied again, so their effects exist
-    /// only in the database. The next sync marker must therefore cover the database's writes too.
+    /// only in the database. The next sync must therefore also record how far the database is written
+    /// (`sync_marker.rs`).
     has_purged: bool,
     sync_marker: SyncMarker,
     encoder: Encoder,
@@ -72,7 +74,7 @@ struct End {
 
 impl JournalDevice {
     /// Reads the journal of a database that [`open_database`](crate::open_database) has opened. A segment is closed
-    /// once it has `segment_bytes`. Errors of the kind `InvalidData` mean damage.
+    /// when its size reaches `segment_bytes`. Errors of the kind `InvalidData` mean damage.
     pub fn open(db: Arc<Db>, segment_bytes: u64) -> io::Result<JournalDevice> {
         let segments = Segments::of(&db);
         let mut index = Index::default();
@@ -121,8 +123,8 @@ impl JournalDevice {
         })
     }
 
-    /// Writes to the journal from now on, also after a restart. Versions without a journal can't read what is written
-    /// then.
+    /// Makes the device write to the journal from now on, and also after a restart. Versions without a journal can't
+    /// read those writes.
     pub fn begin(&self) {
         self.has_begun.store(true, SeqCst);
     }
@@ -137,7 +139,8 @@ impl JournalDevice {
     /// The segments are removed no matter how many of their entries have to move to the database.
     ///
     /// `claim` reserves the disk space for a segment's entries in the database. Each claim is held until those entries
-    /// are written. Returns false if `claim` refuses, or if a later segment is not synced yet.
+    /// are written. Returns false if `claim` refuses, if no later segment has been begun yet, or if the journal has
+    /// unsynced writes.
     pub fn remove_closed_segments<Claim>(&self, claim: impl Fn(u64) -> Option<Claim>) -> io::Result<bool> {
         let last = self.close_up_to.load(SeqCst);
         if self.end.lock().segment <= last {
@@ -189,7 +192,7 @@ impl JournalDevice {
         self.index.lock().take(end.segment, at, record)
     }
 
-    /// Returns what the database has of a log, or nothing if the log was erased since.
+    /// Returns the state of a log in the database, or an empty state if the journal has erased the log since.
     fn stored(&self, log: LogKey, marks: Marks) -> io::Result<RecoveredLog> {
         match marks.erasures {
             0 => self.database.recover(log),
@@ -223,7 +226,7 @@ impl JournalDevice {
     }
 
     /// Moves the remaining entries of the segments up to `segment` to the database, and removes those segments. Returns
-    /// false, and does nothing, if the journal is not synced or `claim` refuses the size of those entries.
+    /// false, and does nothing, if the journal is not synced or if `claim` refuses to reserve space for those entries.
     fn remove_up_to<Claim>(
         &self,
         mut segment: u32,

@@ -11,8 +11,8 @@ use crate::log::rocks::damaged;
 use crate::position::{LogKey, LogPosition};
 
 const VERSION: u8 = 1;
-/// Entries of at least this size are compressed. Smaller ones mostly hold samples, which hardly compress. Most entries
-/// of this size contain labels, which compress to a fifth.
+/// Entries of at least this size are compressed. Smaller entries mostly hold samples, which hardly compress. Larger
+/// ones mostly hold labels, which compress to a fifth of their size.
 const PACK_FROM_BYTES: usize = 4 << 10;
 
 /// A change of one log. Variants are stored by position, so their order must not change.

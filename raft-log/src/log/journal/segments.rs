@@ -43,7 +43,7 @@ impl Segments {
     }
 
     /// Creates an empty segment, and syncs it so that it survives a power cut. A crash may have left a file of that
-    /// name, but never one with content.
+    /// name. Such a file is always empty, so it is safe to overwrite.
     pub(super) fn create(&self, number: u32) -> io::Result<File> {
         fs::create_dir_all(&self.0)?;
         let file = File::create(self.path(number))?;
@@ -54,9 +54,11 @@ impl Segments {
         Ok(file)
     }
 
-    /// Opens a segment for appending, and returns the file and its length. The last record, from `unsure_from` on, is
-    /// rewritten and synced. It may be unsynced after a kill. A sync alone wouldn't be enough, because after a failed
-    /// sync the kernel wrongly considers the pages synced.
+    /// Opens a segment for appending, and returns the file and its length.
+    ///
+    /// The last record, which begins at `unsure_from`, may be unsynced if the process was killed, so it is rewritten
+    /// and synced. A sync alone wouldn't be enough, because after a failed sync the kernel wrongly considers the pages
+    /// synced.
     pub(super) fn resume(&self, number: u32, unsure_from: u64) -> io::Result<(File, u64)> {
         let file = File::options().read(true).write(true).open(self.path(number))?;
         let length = file.metadata()?.len();
@@ -128,10 +130,11 @@ pub(super) fn reserve(file: &File, bytes: u64) {
 }
 
 /// Preallocates at most a quarter of `free_bytes`, to leave most of the free space to flushes. This matters because a
-/// deletion begins a new segment even when the disk is nearly full.
+/// deletion of data begins a new segment even when the disk is nearly full.
 pub(super) fn reserve_of(free_bytes: u64, file: &File, bytes: u64) {
     let bytes = bytes.min(free_bytes / 4);
-    // Not every file system supports this. If the disk is full already, the write itself fails.
+    // An error is ignored, because not every file system supports preallocation. If the disk is full already, the write
+    // itself fails.
     let _ = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, bytes);
 }
 

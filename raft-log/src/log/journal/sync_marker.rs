@@ -1,10 +1,12 @@
-//! Lets a start detect that the journal or the database has lost its newest data (RFT-14). To that end, each of the two
+//! Detects at startup that the journal or the database has lost its newest data (RFT-14). To that end, each of the two
 //! records how far the other is synced.
 //!
-//! The database has one row with the synced lengths of all segments. Each new row has the next serial number in its
-//! key, and deletes the previous row. The file `SYNCED` has that serial number, and the length of the newest segment.
-//! If RocksDB's write-ahead log loses its end, the number in the database is too low. If the write-ahead log loses an
-//! older file, a deleted row reappears.
+//! - The database has one row with the synced lengths of all segments. Each new row has the next serial number in its
+//!   key, and replaces the previous row, which is deleted in the same batch.
+//! - The journal's file `SYNCED` has the serial number of that row, and the length of the newest segment.
+//!
+//! If RocksDB's write-ahead log loses its end, the serial number in the database is lower than the one in the file. If
+//! the write-ahead log loses an older file, a deleted row reappears.
 
 use std::fs::File;
 use std::io;
@@ -21,7 +23,7 @@ use crate::log::wal::{LogDamage, Synced, TornTail};
 
 const PREFIX: &[u8] = b"journal/synced/";
 
-/// Writes the row and the file.
+/// Writes the marker's row in the database, and the file `SYNCED`.
 pub(super) struct SyncMarker {
     db: Arc<Db>,
     synced: Synced,
@@ -52,7 +54,7 @@ impl SyncMarker {
         self.synced.lengths.retain(|segment, _| *segment >= first);
     }
 
-    /// Whether the database was written to since the last row.
+    /// Returns whether the database was written to since the marker's last row was written.
     pub(super) fn is_behind(&self) -> bool {
         self.db.latest_sequence_number() != self.sequence
     }

@@ -114,7 +114,7 @@ fn the_space_for_a_move_stays_claimed_until_the_entries_are_written() {
     assert!(device.remove_closed_segments(|_| Some(Claim(&device))).unwrap());
 }
 
-/// An entry that has moved to the database must be deleted there after its purge, without waiting for the removal of
+/// An entry that has moved to the database must be deleted there after it is purged, without waiting for the removal of
 /// the next segment.
 #[test]
 fn removing_closed_segments_also_deletes_what_was_purged_after_it_had_moved() {
@@ -136,7 +136,7 @@ fn removing_closed_segments_also_deletes_what_was_purged_after_it_had_moved() {
     assert_eq!(device.recover(LOG).unwrap().first, Some(1));
 }
 
-/// Ten entries in five segments.
+/// Returns a device with ten entries in five segments.
 fn filled(dir: &Path) -> JournalDevice {
     filled_with(dir, 10)
 }
@@ -162,7 +162,8 @@ fn rider() -> DeviceOp {
     }])
 }
 
-/// Returns why a start is refused. Asserts that the error is damage, and that the next start reports damage too.
+/// Returns the error with which opening the device fails. Asserts that the error reports damage, and that a second
+/// attempt reports damage too.
 fn refusal(dir: &Path) -> String {
     let [first, _] = [(); 2].map(|()| {
         let error = open(dir, 2_000).err().expect("the damage is noticed");
@@ -398,8 +399,8 @@ proptest! {
         refusal(dir.path());
     }
 
-    /// The file `SYNCED` has any of its earlier contents or is unreadable, and the unsynced record is cut off at any
-    /// point.
+    /// Simulates a power cut: the file `SYNCED` is left with any of its earlier contents or is unreadable, and the
+    /// unsynced record is cut off at any point.
     #[test]
     fn a_power_cut_is_never_damage(
         synced in 0..7u64,
