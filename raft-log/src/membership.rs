@@ -37,7 +37,7 @@ pub enum MembershipError {
         /// Checksum stored with them.
         expected: u32,
     },
-    /// Well-formed bytes that say something impossible.
+    /// The bytes are well-formed, but describe an impossible membership.
     #[error("membership is invalid: {0}")]
     Invalid(String),
 }

@@ -239,14 +239,15 @@ impl LogView {
         state.first = upto.index + 1;
         if state.last.is_none_or(|last| last.index <= upto.index) {
             state.last = Some(upto);
-            // Anything that is left in memory is older than the purge.
+            // The purge reaches the end of the log, so no entry in memory is needed any more.
             state.tail.clear();
             state.tail_bytes = 0;
         }
         from..(upto.index + 1).max(from)
     }
 
-    /// Existing entries from `range.start` on, up to `max_bytes` but at least one.
+    /// Returns existing entries from `range.start` on, up to `max_bytes` but at least one if any exists. The result may
+    /// be shorter than both limits allow, because a read from the device stops where the entries in memory begin.
     pub(crate) async fn read(
         self: &Arc<Self>,
         range: Range<u64>,

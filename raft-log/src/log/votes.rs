@@ -1,10 +1,10 @@
 //! How votes are persisted, so that elections finish on a slow disk too.
 //!
 //! openraft waits one election timeout for a vote, and then begins the next election. A replica whose sync takes longer
-//! would be late in every election. So from the second consecutive election on, a replica stores a term that lies in
-//! the future. It can then vote in the terms before that one without a sync. After a crash it starts in the stored
-//! term, and refuses to vote in an earlier one. So it never votes twice in a term, and preventing that is the only
-//! purpose of a stored vote (RFT-2).
+//! would be late in every election. So from the second consecutive election on, a replica stores a vote for a future
+//! term instead of its real vote. It can then vote in all terms before the future term without a sync. After a crash it
+//! starts in the stored term, and refuses to vote in an earlier one. So it never votes twice in a term, and preventing
+//! that is the only purpose of a stored vote (RFT-2).
 //!
 //! The vote in the first election is stored unchanged, because a replica that restarts in a future term would unseat
 //! its leader.
@@ -17,7 +17,7 @@ use crate::position::ReplicaId;
 /// The number of terms by which a stored future term is ahead of the vote.
 const TERMS_AHEAD: u64 = 16;
 
-/// What has to happen before a vote counts.
+/// What has to be written before a vote may take effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Saving {
     /// The given vote has to be written and synced.
@@ -28,7 +28,7 @@ pub(super) enum Saving {
     Nothing,
 }
 
-/// Knows in which terms a replica may vote without a sync.
+/// Tracks the terms in which a replica may vote without a sync.
 pub(super) struct Votes {
     replica: ReplicaId,
     /// The stored future term, or 0 if there is none.
@@ -44,8 +44,8 @@ impl Votes {
     pub(super) fn save(&mut self, last: Option<StoredVote>, vote: StoredVote) -> Saving {
         let is_covered = vote.term < self.ahead;
         if vote.committed {
-            // A committed vote ends the use of the future term. Entries will follow, and openraft takes a saved vote as
-            // proof that everything before it is synced.
+            // A committed vote, which names an elected leader, ends the use of the future term. Entries will follow,
+            // and openraft takes a saved vote as proof that everything before it is synced.
             self.ahead = 0;
             return if is_covered {
                 Saving::Order(vote)
@@ -65,8 +65,9 @@ impl Votes {
         }
         Saving::Sync(StoredVote {
             term: self.ahead,
-            // The future vote names this replica instead of the candidate. A leader that learns of a later vote for
-            // itself would never step down, and would commit nothing more.
+            // The future vote names this replica instead of the candidate. If it named the candidate, and the candidate
+            // became leader and then learned of this later vote for itself, it would never step down, and would commit
+            // nothing more.
             voted_for: self.replica,
             committed: false,
         })

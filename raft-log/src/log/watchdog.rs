@@ -15,7 +15,8 @@ use crate::config::LogOptions;
 /// The number of checks per stall timeout.
 const LOOKS: u32 = 10;
 
-/// Watches the writer of `counters` until it is gone. The receiver shows whether the device is stalled.
+/// Starts a task that watches the writer through `counters`, until the counters are dropped. The returned receiver
+/// shows whether the device is stalled. The task calls `on_fatal` if one write takes longer than `stall_abort_ms`.
 pub(super) fn start<R: AsyncRuntime>(
     counters: &Arc<Counters>,
     options: &LogOptions,

@@ -1,5 +1,6 @@
-//! The one writer of a node's log: gathers the operations of all groups, writes them as one batch, syncs once, then
-//! responds in order. While it syncs, the next batch accumulates in the queue, which also decides what goes first.
+//! The single writer of a node's log. It gathers the operations of all groups, writes them as one batch, syncs once,
+//! and then completes them in order. While it syncs, the next batch accumulates in the queue, which also decides what
+//! is written first.
 //!
 //! Every batch is synced before the next is written, even one that nobody waits for. That costs an extra sync when
 //! writes pause, and lets recovery distinguish a torn tail from corruption (`wal/mod.rs`).
@@ -23,7 +24,7 @@ use super::watchdog;
 use crate::config::{LogOptions, WriterMode};
 use crate::position::LogKey;
 
-/// The sending side of the writer.
+/// The handle through which operations are sent to the writer.
 pub(crate) struct LogWriter {
     queue: Arc<Queue>,
     room: Arc<Room>,
@@ -130,7 +131,7 @@ impl LogWriter {
     pub(crate) async fn durable(&self, op: DeviceOp) -> io::Result<()> {
         let (tx, rx) = tokio::sync::oneshot::channel();
         let done: Done = Box::new(move |result| {
-            // The waiting side may have been cancelled; the write happened all the same.
+            // An error is ignored: it only means that the caller has stopped waiting for the write.
             let _ = tx.send(result);
         });
         self.push(Request {
@@ -159,7 +160,7 @@ impl LogWriter {
         self.counters.snapshot()
     }
 
-    /// Writes what is queued and ends the writer. Blocks until its thread ended.
+    /// Writes the queued operations and stops the writer. Blocks until the writer's thread has ended.
     pub(crate) fn stop(&self) {
         self.queue.close();
         let thread = self.thread.lock().take();
@@ -311,7 +312,7 @@ impl Worker {
             }
             self.room.of(complete.lane).add_permits(complete.permits as usize);
             if let Some(done) = complete.done {
-                // io::Error is not Clone: each waiter gets its own.
+                // `io::Error` is not `Clone`, so a new error is built for each waiter.
                 done(
                     result
                         .as_ref()

@@ -26,9 +26,11 @@ use crate::type_config::{
 
 /// The maximum number of entries that are applied in one batch.
 const APPLY_BATCH_ENTRIES: usize = 64;
-/// Commands with at least this many bytes are applied on a blocking thread, instead of on the runtime's worker.
+/// A batch whose commands have at least this many bytes in total is applied on a blocking thread, instead of on the
+/// runtime's worker.
 const APPLY_OFFLOAD_BYTES: usize = 64 << 10;
-/// Like `APPLY_OFFLOAD_BYTES`, but for the low lane. Applying fewer bytes takes about as long as waking a thread.
+/// Like `APPLY_OFFLOAD_BYTES`, but for the low lane. Smaller batches aren't worth offloading, because applying them
+/// takes about as long as waking a thread.
 const LOW_APPLY_OFFLOAD_BYTES: usize = 4 << 10;
 
 type Meta = SnapshotMeta<CommittedLeaderId, Membership>;
@@ -42,7 +44,7 @@ pub(crate) enum SnapshotBody {
     Incoming(Box<dyn SnapshotWriter>),
 }
 
-/// What is applied, shared by the adapter and the group.
+/// The state machine with its applied position and membership. The adapter and the group share it.
 pub(crate) struct MachineState {
     pub(crate) machine: Arc<dyn StateMachine>,
     applied: watch::Sender<Option<LogPosition>>,
@@ -50,7 +52,7 @@ pub(crate) struct MachineState {
 }
 
 impl MachineState {
-    /// Starts where the machine's durable state ends.
+    /// Creates the state, with the applied position and the membership of the machine's durable state.
     pub(crate) fn open(machine: Arc<dyn StateMachine>) -> io::Result<Arc<Self>> {
         let Durable { position, membership } = machine.durable()?;
         let membership = decode(membership.as_ref())?;
@@ -94,7 +96,7 @@ impl MachineState {
         Ok(replies)
     }
 
-    /// The durable state; `None` while nothing is durable.
+    /// Returns the durable state as a snapshot, or `None` while nothing is durable.
     fn snapshot(&self) -> io::Result<Option<Snap>> {
         if self.machine.durable()?.position.is_none() {
             return Ok(None);
@@ -196,8 +198,8 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
             }
             crash_point!("apply_before");
             if mutant!("read_index_of_applied") {
-                // Delay the apply, so that the planted bug can show. Otherwise a leader has nearly always applied as
-                // much as its followers.
+                // Delay the apply, so that the planted bug has a visible effect. Otherwise a leader has nearly always
+                // applied as much as its followers.
                 let pause = Duration::from_millis(R::thread_rng().next_u64() % 100);
                 R::sleep(pause).await;
             }

@@ -26,7 +26,7 @@ pub enum Payload<'a> {
     Command(&'a Bytes),
     /// An empty entry. It changes nothing, but its position counts as applied.
     Blank,
-    /// A membership: opaque bytes to keep and give back from [`StateMachine::durable`].
+    /// A membership, as opaque bytes that the machine must store and return from [`StateMachine::durable`].
     Membership(Bytes),
 }
 
@@ -40,16 +40,16 @@ pub trait StateMachine: Send + Sync + 'static {
     /// applied again.
     fn durable(&self) -> io::Result<Durable>;
 
-    /// Applies the entry at `position`; positions ascend without holes. Returns the reply, which is
-    /// looked at only if `want_reply`.
+    /// Applies the entry at `position`. Positions are consecutive from call to call. Returns the reply, which is
+    /// ignored unless `want_reply` is set.
     fn apply(&self, position: LogPosition, payload: Payload<'_>, want_reply: bool) -> io::Result<Bytes>;
 
-    /// Returns the durable state, which stays pinned until the reader is dropped. This must be quick, and leave the
-    /// work to the reader.
+    /// Returns the durable state, which stays pinned until the reader is dropped. This call must be quick, and leave
+    /// the expensive work to the `SnapshotReader`.
     fn snapshot(&self) -> io::Result<SnapshotOut>;
 
-    /// Begins to stage a state received from elsewhere. Dropping the writer discards it, apart from what
-    /// [`staged`](Self::staged) reports.
+    /// Begins to stage a received snapshot, which means to store it without using it yet. Dropping the writer discards
+    /// the staged data, apart from what [`staged`](Self::staged) reports.
     fn begin_install(&self) -> io::Result<Box<dyn SnapshotWriter>>;
 
     /// Whether the machine's snapshots can be large. Large snapshots are throttled, use the low lane, and wait until
@@ -85,8 +85,8 @@ pub struct SnapshotOut {
 
 /// Reads the content of a snapshot.
 pub trait SnapshotReader: Send {
-    /// Returns the next piece, of at most a few MiB, or `None` at the end. If finding the next data takes long, the
-    /// reader returns empty pieces in the meantime.
+    /// Returns the next piece, of at most a few MiB, or `None` at the end. If it takes a long time to find more data,
+    /// the reader returns empty pieces in the meantime.
     fn next_chunk(&mut self) -> io::Result<Option<Bytes>>;
 
     /// About how much disk space a [large](StateMachine::is_large) snapshot takes.
@@ -101,7 +101,7 @@ pub trait SnapshotReader: Send {
         false
     }
 
-    /// The bytes that were left out so far.
+    /// Returns the number of bytes that were skipped so far, because the receiver has already staged them.
     fn skipped_bytes(&self) -> u64 {
         0
     }
@@ -122,7 +122,8 @@ pub trait SnapshotReader: Send {
     }
 }
 
-/// A hash of the pieces in one section of a snapshot. A section extends to the beginning of the next one.
+/// Identifies a section of a snapshot by a hash of its pieces. A section is a run of consecutive pieces that extends to
+/// the beginning of the next section.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SnapshotSection(pub u64);
 
@@ -132,6 +133,6 @@ pub trait SnapshotWriter: Send {
     /// pieces.
     fn write(&mut self, chunk: Bytes) -> io::Result<()>;
 
-    /// Replaces the whole state by the staged one, atomically; durable on return.
+    /// Atomically replaces the whole state with the staged one. The new state is durable when the call returns.
     fn finish(self: Box<Self>, position: LogPosition, membership: Bytes) -> io::Result<()>;
 }

@@ -65,7 +65,7 @@ impl Attempts {
         self.0.swap(true, Relaxed)
     }
 
-    /// Lets the next attempt begin at once.
+    /// Clears the record of a failed attempt, so that the next attempt begins without waiting.
     pub(super) fn reset(&self) {
         self.0.store(false, Relaxed);
     }

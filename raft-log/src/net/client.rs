@@ -1,4 +1,4 @@
-//! openraft's network over the node's transport.
+//! Implements openraft's network interface on top of the node's transport.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -43,7 +43,7 @@ type C<R> = TypeConfig<R>;
 type Snap = Snapshot<CommittedLeaderId, Membership, SnapshotBody>;
 type Responses<'s, R> = BoxStream<'s, Result<AppendResult<C<R>>, RPCError<C<R>>>>;
 
-/// The pauses after a peer was unreachable.
+/// The backoff between attempts to reach an unreachable peer.
 const RECONNECT: quorate_backoff::Backoff =
     quorate_backoff::Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
@@ -85,7 +85,7 @@ impl<R: AsyncRuntime> RaftNetworkFactory<C<R>> for PeerFactory<R> {
     }
 }
 
-/// One member of the group, seen from here.
+/// The client through which this replica sends to one other member of the group.
 pub(crate) struct Peer<R: AsyncRuntime> {
     peers: Arc<Peers<R>>,
     target: Target,
@@ -220,10 +220,10 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
     }
 }
 
-/// Decodes responses, and ends the stream with an error once a request has waited longer than `limit`. A stream without
+/// Decodes responses, and ends the stream with an error when a request has waited longer than `limit`. A stream without
 /// unanswered requests may be silent forever.
 ///
-/// It is also an error if the stream ends before the last response, which happens when the follower has no room.
+/// It is also an error if the stream ends before the last response, which happens when the follower's disk is full.
 /// Without the error, openraft would treat the end as a success, keep the entries in flight, and never purge them
 /// (FUL-2).
 fn with_deadline<R: AsyncRuntime>(

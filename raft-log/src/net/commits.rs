@@ -13,8 +13,8 @@ use super::Spares;
 use crate::position::{LogPosition, ReplicaId};
 use crate::type_config::TypeConfig;
 
-/// The longest that a commit index is held back from a follower, see [`paced`]. In a group with spares, it is held back
-/// until a heartbeat carries it.
+/// The maximum time for which a commit index is held back from a follower (see [`paced`]). It doesn't apply if
+/// `spare_lag_ms` is above 0: the index is then held back until the next entries or a heartbeat carry it.
 pub(super) const COMMIT_WAIT: Duration = Duration::from_millis(20);
 
 /// The highest commit index that this replica has sent as leader. Followers can't apply entries beyond it, so a read at
@@ -34,12 +34,13 @@ impl SentCommitted {
     }
 }
 
-/// Delays a commit index for at most `wait`, so that it is sent with the next entries instead of in a message of its
-/// own. In a busy group, the stream to a spare also pauses after each request, so that the spare's entries accumulate.
+/// Delays a commit index, so that it is sent with the next entries instead of in a message of its own. The delay is at
+/// most `wait`, if that is set. In a busy group, the stream to a spare also pauses after each request, so that the
+/// spare's entries accumulate.
 ///
-/// openraft notifies followers of each commit at once, which doubles the messages of a busy group. Each such message
-/// costs both ends about as much as a message with entries. A request with entries carries the newest commit index
-/// anyway, and its response also answers all earlier requests.
+/// Without the delay, openraft would notify followers of each commit at once, which doubles the messages of a busy
+/// group. Each such message costs both ends about as much as a message with entries. Dropping these messages is safe: a
+/// request with entries carries the newest commit index anyway, and its response also answers all earlier requests.
 pub(super) fn paced<R, S>(
     input: S,
     wait: Option<Duration>,

@@ -42,7 +42,7 @@ impl Contradictions {
         }
     }
 
-    /// Refuses entries, or a heartbeat, that belong to another history.
+    /// Refuses entries or a heartbeat from a leader whose log contradicts this replica's committed entries.
     pub(crate) fn check_append<R: AsyncRuntime>(
         &self,
         request: &AppendEntriesRequest<TypeConfig<R>>,
@@ -55,8 +55,8 @@ impl Contradictions {
     /// Refuses a leader of `term` if its log can't contain this replica's committed entries. `named` are positions that
     /// are known to be in the leader's log.
     ///
-    /// After one such leader, all leaders are refused. That is because the next leader might send a snapshot, which
-    /// names too few positions for this check.
+    /// After one leader has been refused, all later ones are refused too. That is because the next leader might send a
+    /// snapshot, which names too few positions for this check.
     pub(super) fn check(
         &self,
         term: u64,

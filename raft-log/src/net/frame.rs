@@ -1,8 +1,8 @@
 //! The messages between replicas.
 //!
-//! Every message starts with `u8 version = 1`. Metadata is postcard; an AppendEntries message is
-//! `u8 version, u32 header length (LE), header, payloads`, the payloads of all entries raw and
-//! one after the other, so that they are copied once on the way out and sliced on the way in.
+//! Every message starts with `u8 version = 1`. Metadata is encoded with postcard. An AppendEntries message is `u8
+//! version, u32 header length (LE), header, payloads`. The payloads of all entries follow each other unencoded, so that
+//! the sender copies them only once and the receiver can slice them without copying.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use openraft::AsyncRuntime;
@@ -17,7 +17,7 @@ use crate::type_config::{LeaderId, TypeConfig, Vote, log_id, position};
 
 const VERSION: u8 = 1;
 
-/// Kinds of control messages. The numbers are sent.
+/// The kinds of control messages. The numbers are part of the wire format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u32)]
 pub(crate) enum Control {

@@ -1,4 +1,4 @@
-//! The format of RocksDB's logs: blocks of 32 KiB, filled with fragments of records (`db/log_format.h` there).
+//! The format of RocksDB's logs: blocks of 32 KiB, filled with fragments of records (`db/log_format.h` in RocksDB).
 //!
 //! A fragment has a checksum, a length and a kind before its bytes, and never crosses the end of a block. RocksDB's
 //! write-ahead logs and manifests have this format, and so does our journal. The fragment kinds of recycled files don't
@@ -12,7 +12,7 @@ use quorate_fault::mutant;
 
 /// Bytes of a block.
 pub(super) const BLOCK: usize = 32 << 10;
-/// The size of a fragment's header: checksum, length and kind. If less is left in a block, that rest stays empty.
+/// The size of a fragment's header: checksum, length and kind. If fewer bytes are left in a block, they are padding.
 pub(super) const HEADER: usize = 7;
 
 /// Which part of a record a fragment is.
@@ -24,7 +24,7 @@ pub(super) enum FragmentKind {
     Last,
 }
 
-/// A part of a record whose checksum is verified.
+/// A fragment of a record. The fragment's checksum has been verified.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fragment<'a> {
     pub(super) part: FragmentKind,
@@ -98,13 +98,13 @@ impl Blocks {
     }
 }
 
-/// Bytes from `at` to the end of its block.
+/// Returns the number of bytes from the file offset `at` to the end of its block.
 fn room(at: u64) -> usize {
     BLOCK - (at % BLOCK as u64) as usize
 }
 
-/// Fills `out` with the bytes that append `record` to a file of size `length`. Returns the offset of the record's first
-/// fragment.
+/// Splits `record` into fragments, and fills `out` with the bytes to append to a file of size `length`. Returns the
+/// file offset of the record's first fragment.
 pub(in crate::log) fn frame(mut record: &[u8], length: u64, out: &mut Vec<u8>) -> u64 {
     out.clear();
     if room(length) < HEADER {
@@ -149,7 +149,7 @@ pub(in crate::log) fn read_content(file: &File, mut at: u64, bytes: usize) -> io
     Ok(content)
 }
 
-/// Visits each record of a file with its offset. Fails at the first that can't be read.
+/// Visits each record of a file with its offset. Fails at the first record that can't be read.
 pub(in crate::log) fn for_each_record(
     file: File,
     mut each: impl FnMut(u64, &[u8]) -> io::Result<()>,

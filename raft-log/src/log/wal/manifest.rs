@@ -6,8 +6,9 @@ use std::path::Path;
 
 use super::format::{Blocks, Fragment, HEADER};
 
-/// The tags of the fields that an edit of the manifest may begin with (`db/version_edit.h` in RocksDB). In an edit,
-/// `OLDEST_LOG_TO_KEEP` comes before every field that isn't listed here, so parsing can stop at an unknown tag.
+/// The tags of the fields that an edit, which is one record of the manifest, may begin with (`db/version_edit.h` in
+/// RocksDB). In an edit, `OLDEST_LOG_TO_KEEP` comes before every field that isn't listed here, so parsing can stop at
+/// an unknown tag.
 mod tag {
     pub(super) const COMPARATOR: u64 = 1;
     pub(super) const LOG_NUMBER: u64 = 2;
@@ -27,7 +28,7 @@ pub(super) fn oldest_needed(database: &Path) -> io::Result<u64> {
         current => current?,
     };
     let mut blocks = match File::open(database.join(current.trim_end())) {
-        // RocksDB reports the missing manifest when it opens the database.
+        // A missing manifest is ignored here, because RocksDB reports it when it opens the database.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
         file => Blocks::of(file?),
     };

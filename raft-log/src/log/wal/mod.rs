@@ -1,4 +1,6 @@
-//! Distinguishes a torn tail of the write-ahead log from corruption, before RocksDB opens it.
+//! Distinguishes a torn tail of the write-ahead log from corruption, before RocksDB opens it. A *torn tail* is a last
+//! record that a power cut has left incomplete. In this module, a *log* is one file of RocksDB's write-ahead log, or
+//! one segment of the journal.
 //!
 //! **What is known.** Every write to the database is synced before the next one begins. [`LogWriter`] requests a sync
 //! with each batch, and the series store does so with each of its writes. RocksDB admits one group of writers to its
@@ -10,8 +12,8 @@
 //! - A readable record follows it, in this log or in a later one. The unreadable record was therefore synced, and
 //!   acknowledged entries are missing. This is damage.
 //! - No readable record follows it, and it lacks bytes. They may be missing at its end or in its middle, because a
-//!   power cut can lose any of the unsynced pages. This is a torn tail, which was never acknowledged. It is cut off
-//!   and kept in a file beside the log.
+//!   power cut can lose any of the unsynced pages. This is a torn tail, which was never acknowledged. It is cut off and
+//!   kept in a file beside the log.
 //! - No readable record follows it, and it lacks no bytes, so some bytes have changed. A power cut doesn't do that.
 //!   This is damage.
 //!
@@ -105,8 +107,8 @@ pub struct TornTail {
     pub torn_bytes: u64,
 }
 
-/// Finds the torn tail of a database that is not open, if there is one. The tail spans several logs if the newer logs
-/// have no readable record. Changes nothing.
+/// Finds the torn tails of a database that is not open, in its write-ahead log and in its journal. Returns one item for
+/// each affected file: a tail spans several files if the newer files have no readable record. Changes nothing.
 pub fn torn_tail(database: &Path) -> Result<Vec<TornTail>, LogDamage> {
     torn_tail_within(database, usize::MAX)
 }
@@ -203,7 +205,8 @@ pub(super) fn cut(database: &Path, torn: &[TornTail]) -> io::Result<()> {
             fs::remove_file(old)?;
         }
     }
-    // The newest tail is cut first, so that a crash in between still leaves a log with a torn tail.
+    // The newest tail is cut first, so that after a crash between two cuts, the rest is still recognized as a torn
+    // tail.
     torn.iter().rev().try_for_each(TornTail::cut)
 }
 
@@ -266,7 +269,7 @@ struct Unreadable {
 
 fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<Unreadable>> {
     let mut blocks = Blocks::of(log);
-    // The offset of the record whose last fragment hasn't been read yet.
+    // The offset of the record that has begun but whose last fragment hasn't been read yet.
     let mut begun = None;
     let mut found: Option<Unreadable> = None;
     while let Some((block_at, block)) = blocks.next()? {
@@ -343,8 +346,8 @@ fn torn_fragment(block: &[u8], from: usize) -> Option<usize> {
     (from + size <= BLOCK && is_torn).then_some(size)
 }
 
-/// Whether some bytes after `from` never reached the disk. A lost page, or a lost addition to a page, reads as zeros at
-/// least up to the end of a sector.
+/// Returns whether some bytes after `from` appear to have never reached the disk. A lost page, or a lost append to a
+/// page, reads as zeros at least up to the end of a sector.
 fn lacks_bytes(block: &[u8], from: usize) -> bool {
     let before = from / SECTOR * SECTOR;
     let first = from % SECTOR;

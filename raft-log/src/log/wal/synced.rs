@@ -17,9 +17,9 @@ const VERSION: u8 = 1;
 /// Lower bounds of what is durable.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::log) struct Synced {
-    /// The number of the newest row of this kind that the database has.
+    /// The serial number of the newest `Synced` row in the database.
     pub serial: u64,
-    /// The synced length in bytes, by segment.
+    /// The synced length of each segment in bytes, keyed by segment number.
     pub lengths: BTreeMap<u32, u64>,
 }
 
@@ -35,7 +35,7 @@ impl Synced {
         bytes
     }
 
-    /// Decodes the record. Returns `None` if the bytes are damaged.
+    /// Decodes the content of the row or the file. Returns `None` if the bytes are damaged.
     pub(in crate::log) fn decode(bytes: &[u8]) -> Option<Synced> {
         let (serial, rest) = bytes.get(1..)?.split_first_chunk()?;
         let lengths = rest.as_chunks::<12>().0.iter().filter_map(|pair| {
@@ -59,7 +59,7 @@ impl Synced {
         }
     }
 
-    /// Opens the file to overwrite it with the length of one segment.
+    /// Opens the file for overwriting, and sets its size to that of an encoded `Synced` with one segment.
     pub(in crate::log) fn open_file(database: &Path) -> io::Result<File> {
         const BYTES: u64 = 25;
         let mut options = File::options();
