@@ -21,8 +21,8 @@ pub async fn run_in_lane<T: Send + 'static>(
     lane: Lane,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    // Only the blocking pool of this runtime is used. A thread can't regain its normal priority once it has lowered it,
-    // so the lanes can't share a pool.
+    // This runtime exists only for its blocking pool. A thread can't regain its normal priority after it has lowered
+    // it, so the lanes can't share a pool.
     static LOW_LANE: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
         Builder::new_current_thread()
             .thread_name("low-lane")

@@ -1,4 +1,4 @@
-//! The names of things in the log: groups, replicas, positions.
+//! The identifiers of groups, replicas and log positions.
 
 use std::fmt;
 
@@ -23,7 +23,7 @@ pub struct LogPosition {
 }
 
 impl LogPosition {
-    /// The position `index` of `term`.
+    /// Returns the position of the entry with this term and index.
     pub fn new(term: u64, index: u64) -> Self {
         Self { term, index }
     }

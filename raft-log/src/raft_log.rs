@@ -1,4 +1,4 @@
-//! The log of one node: all its groups over one writer.
+//! The log of one node. All groups of the node share one writer.
 
 use std::collections::HashMap;
 use std::io;
@@ -29,14 +29,14 @@ use crate::runtime::TokioRuntime;
 /// The callbacks that the log calls on fatal errors.
 #[derive(Clone)]
 pub struct Hooks {
-    /// Called when a write or sync of the log failed, or never ended. In production it must end the process, as the
-    /// default does.
+    /// Called when a write or sync of the log has failed or has exceeded `stall_abort_ms`, when the log writer has
+    /// panicked, or when `RaftLog::reclaim` finds damage. In production it must end the process, as the default does.
     pub on_fatal: OnFatal,
     /// Called when a group has stopped because of an error. The default does nothing, because the error is logged
     /// anyway.
     pub on_group_fatal: OnGroupFatal,
-    /// Called when a leader's log lacks what a replica has committed. The replica follows no leader from then on. The
-    /// default logs it.
+    /// Called when a leader's log lacks entries that a replica has committed. The replica follows no leader from then
+    /// on. The default logs an error.
     pub on_contradiction: OnContradiction,
 }
 
@@ -178,7 +178,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         Ok(opened)
     }
 
-    /// Stops a replica and forgets it, keeping its log.
+    /// Stops a replica and removes it from the open replicas. Its stored log is kept.
     pub async fn close_group(&self, group: GroupId, replica: ReplicaId) {
         let log = LogKey { group, replica };
         let open = self.group(group, replica).ok();
@@ -189,8 +189,9 @@ impl<R: AsyncRuntime> RaftLog<R> {
         }
     }
 
-    /// Asks the leader whether a replica has left its group for good. The leader is looked for among `members`, the
-    /// replicas that the group should have. `false` also means that there was no response within `timeout`.
+    /// Asks the leader whether a replica has left its group for good. The request goes to all `members`, the replicas
+    /// that the group should have, and only the leader can confirm it. Also returns `false` if no leader confirms it
+    /// within `timeout`.
     pub async fn has_left(
         &self,
         group: GroupId,
@@ -251,7 +252,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         crate::offload::run_blocking(move || device.reclaim_erased(log)).await?
     }
 
-    /// Makes a replica that isn't open the only voter of its group, and appends `commands`. Once the replica is opened,
+    /// Makes a replica that isn't open the only voter of its group, and appends `commands`. When the replica is opened,
     /// it commits its whole log. Entries that only other replicas have are lost, and none of those replicas may ever
     /// take part again. The call may be repeated.
     pub async fn force_only_voter(&self, log: LogKey, commands: Vec<Bytes>) -> io::Result<()> {
@@ -269,7 +270,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
         crate::offload::run_blocking(move || device.logs()).await?
     }
 
-    /// An open replica.
+    /// Returns an open replica, or `NetworkError::Refused` if that replica isn't open on this node.
     pub fn group(&self, group: GroupId, replica: ReplicaId) -> Result<Group<R>, NetworkError> {
         let open = self
             .groups
@@ -362,13 +363,15 @@ impl<R: AsyncRuntime> RaftLog<R> {
         self.writer.stalled()
     }
 
-    /// The rate limit for the background transfers of this node. It has no limit until one is set.
+    /// Returns the token bucket that limits the background transfers of this node. The rate is unlimited until one is
+    /// set.
     pub fn bucket(&self) -> &Arc<TokenBucket<R>> {
         &self.transfers.bucket
     }
 
-    /// From now on, receives a large snapshot only if it fits into what `free_bytes` returns for its group. That
-    /// function returns `None` while the free space is unknown. Later calls change nothing.
+    /// Sets the function that reports free disk space. From now on, a large snapshot is received only if it fits into
+    /// what `free_bytes` returns for its group. That function returns `None` while the free space is unknown. Only the
+    /// first call of this method has an effect.
     pub fn follow_free_space(&self, free_bytes: impl Fn(GroupId) -> Option<u64> + Send + Sync + 'static) {
         self.transfers.free_space.get_or_init(|| Box::new(free_bytes));
     }
@@ -407,7 +410,7 @@ impl<R: AsyncRuntime> RaftLog<R> {
             group.shutdown().await;
         }
         let writer = self.writer.clone();
-        // Stopping the writer blocks, because it joins a thread that may be in the middle of a sync.
+        // Stop the writer on a blocking thread, because that joins a thread which may be in the middle of a sync.
         let _ = crate::offload::run_blocking(move || writer.stop()).await;
     }
 }

@@ -1,8 +1,8 @@
 //! The tokio runtime, with sleeps that are aligned so that they end together.
 //!
-//! Every group has timers for heartbeats, elections and batches. A node with nine groups would wake for each timer by
-//! itself, and a wake-up costs more than the work that follows. Here sleeps end on a grid that all tasks of the process
-//! share.
+//! Every group has timers for heartbeats, elections and batches. A node with nine groups would wake separately for each
+//! timer, and a wake-up costs more than the work that follows. So sleeps are extended to the next point of a time grid
+//! that all tasks of the process share.
 
 use std::future::Future;
 use std::io;
@@ -18,7 +18,7 @@ use crate::beats::Beats;
 type Tokio = openraft::impls::TokioRuntime;
 type TokioInstant = <Tokio as AsyncRuntime>::Instant;
 
-/// Sleeps end up to this much later than asked for.
+/// The spacing of the time grid. A sleep ends up to this much later than requested.
 const GRID: Duration = Duration::from_millis(15);
 
 /// Sleeps shorter than this aren't aligned to the grid. A periodic task asks for such a short sleep when it is running
@@ -31,7 +31,8 @@ pub struct TokioRuntime(Tokio);
 
 /// The first point of the grid at or after `deadline`, for a sleep that begins at `now`.
 fn on_grid(now: TokioInstant, deadline: TokioInstant) -> TokioInstant {
-    // Unlike heartbeats, this grid differs from node to node. Otherwise their elections would often collide.
+    // Unlike the clock of the heartbeats, this grid differs from node to node. Otherwise the nodes would often start
+    // elections at the same moment.
     static BEATS: OnceLock<Beats<TokioInstant>> = OnceLock::new();
     let beats = BEATS.get_or_init(|| Beats::new(Duration::ZERO));
     if deadline.saturating_duration_since(now) < EXACT_BELOW {

@@ -23,7 +23,7 @@ use crate::position::{LogPosition, ReplicaId};
 /// (term, index) alone, which is what the log's keys and [`LogPosition`] hold.
 pub(crate) struct TypeConfig<R>(PhantomData<fn() -> R>);
 
-/// A number from 0 to 1. The runtime's randomness keeps a simulation repeatable.
+/// Returns a random number from 0 to 1. It uses the runtime's generator, so that a simulation is repeatable.
 pub(crate) fn random_fraction<R: AsyncRuntime>() -> f64 {
     f64::from(R::thread_rng().next_u32()) / f64::from(u32::MAX)
 }
@@ -177,7 +177,7 @@ impl<R: AsyncRuntime, T: OptionalSend + 'static> Responder<TypeConfig<R>, T> for
     fn on_commit(&mut self, _log_id: LogIdOf<TypeConfig<R>>) {}
 
     fn on_complete(self, result: T) {
-        // The proposer may have gone; dropping the tuple releases the permit then.
+        // If the proposer has stopped waiting, the send fails and drops the tuple, which releases the permit.
         let _ = self.done.send((result, self.permit));
     }
 }

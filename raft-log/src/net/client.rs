@@ -223,9 +223,9 @@ impl<R: AsyncRuntime> NetStreamAppend<C<R>> for Peer<R> {
 /// Decodes responses, and ends the stream with an error when a request has waited longer than `limit`. A stream without
 /// unanswered requests may be silent forever.
 ///
-/// It is also an error if the stream ends before the last response, which happens when the follower's disk is full.
-/// Without the error, openraft would treat the end as a success, keep the entries in flight, and never purge them
-/// (FUL-2).
+/// It is also an error if the stream ends before the last response. That happens when the follower can't store the
+/// entries, for example because its disk is full. Without the error, openraft would treat the end as a success, keep
+/// the entries in flight, and never purge them (FUL-2).
 fn with_deadline<R: AsyncRuntime>(
     responses: futures_util::stream::BoxStream<'static, Result<Bytes, NetworkError>>,
     unanswered: Arc<Unanswered<R::Instant>>,

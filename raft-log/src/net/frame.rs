@@ -35,7 +35,8 @@ pub(crate) enum Control {
     /// Asks the leader to send at once the entries and the commit index that it is holding back, because a reader waits
     /// for them. No payload; older versions refuse it.
     Hurry = 8,
-    /// Asks whether the replica accepts a large snapshot, and what it has staged of one. Older versions refuse it.
+    /// Asks whether the replica accepts a large snapshot, and which data it has staged from earlier attempts. Older
+    /// versions refuse this message.
     SnapshotOffer = 9,
     /// Asks whether the replica is receiving or installing a snapshot. No payload; older versions refuse it.
     SnapshotProgress = 10,
@@ -97,7 +98,7 @@ enum AppendReply {
     HigherVote(StoredVote),
 }
 
-/// One group's part of a node heartbeat, which is a list of these.
+/// One group's part of a node heartbeat. A node heartbeat is a list of such parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupHeartbeat {
     pub(crate) group: GroupId,
@@ -146,8 +147,8 @@ pub(crate) struct VoteReply {
     pub(crate) last: Option<LogPosition>,
 }
 
-/// A transfer of leadership. It tells the replica `to` to become leader now, and the others that the leader is handing
-/// over.
+/// A transfer of leadership. It tells the replica `to` to become leader now, and tells the other replicas that the
+/// leader is handing over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TransferCall {
     pub(crate) from: StoredVote,

@@ -46,7 +46,11 @@ impl<R: AsyncRuntime> Heartbeats<R> {
         })
     }
 
-    /// Sends a heartbeat, unless the member has just confirmed a node heartbeat. Returns within `timeout`.
+    /// Sends a heartbeat, and returns within `timeout`. Nothing is sent in three cases:
+    ///
+    /// - A late rejection of an earlier heartbeat still applies. That rejection is returned.
+    /// - The member is absent. An error is returned.
+    /// - The member has confirmed a node heartbeat within the lease. The heartbeat counts as accepted.
     pub(super) async fn send(
         self: Arc<Self>,
         request: AppendEntriesRequest<C<R>>,

@@ -41,8 +41,8 @@ impl<R: AsyncRuntime> PurgeHolds<R> {
         Transfer { holds: self, to }
     }
 
-    /// Returns the highest index at or below `wanted` that may be purged. `matched` has the last index of each other
-    /// replica of the group, and `last` is the index of the newest entry.
+    /// Returns the highest index at or below `wanted` that may be purged. `matched` has the index of the last entry
+    /// that each other replica is known to have, and `last` is the index of this replica's newest entry.
     pub(crate) fn limit(
         &self,
         wanted: u64,
@@ -66,7 +66,7 @@ impl<R: AsyncRuntime> PurgeHolds<R> {
     }
 }
 
-/// A transfer that is under way.
+/// A guard for a snapshot transfer that is under way. Dropping it starts the hold's `linger` time.
 pub(crate) struct Transfer<'a, R: AsyncRuntime> {
     holds: &'a PurgeHolds<R>,
     to: ReplicaId,

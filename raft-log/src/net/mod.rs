@@ -1,4 +1,4 @@
-//! How replicas talk: the transport a node provides, the messages, and openraft's view of both.
+//! Communication between replicas: the transport that a node provides, the messages, and their adapters for openraft.
 
 mod absent;
 mod client;
@@ -56,13 +56,14 @@ pub struct Target {
 /// Why a message got no response.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum NetworkError {
-    /// No connection, no address, connection lost.
+    /// The peer's address is unknown, no connection could be made, or the connection was lost.
     #[error("unreachable: {0}")]
     Unreachable(String),
     /// No response in time.
     #[error("no answer within {0:?}")]
     Timeout(Duration),
-    /// The peer refused the message: it has no such replica, the group has stopped, or the message is damaged.
+    /// The peer refused the message, for example because it has no such replica, the group has stopped, or the message
+    /// is damaged.
     #[error("refused by the peer: {0}")]
     Refused(String),
 }
@@ -76,14 +77,14 @@ impl From<io::Error> for NetworkError {
 /// The transport between nodes. It carries opaque bytes, in order within a stream, and finds the node of a replica by
 /// itself. Every error that it returns is reported to openraft as "unreachable", so that retries back off.
 pub trait Network: Send + Sync + 'static {
-    /// Returns the rank of a replica. A leader prefers followers of a low rank for its majority. Groups that prefer the
-    /// same node can then share messages.
+    /// Returns the rank of a replica. A leader sends entries at once to the followers with the lowest ranks, and treats
+    /// the others as spares. Groups that prefer the same node can then share messages.
     fn rank(&self, target: Target) -> u64 {
         target.replica
     }
 
-    /// The node of a replica, if it is known. The replicas on one node get their heartbeats in one message, which is
-    /// addressed to any of them.
+    /// Returns the id of a replica's node, if it is known. The replicas on one node get their heartbeats in one
+    /// message, which is addressed to any of them.
     fn node(&self, _target: Target) -> Option<u64> {
         None
     }
@@ -104,9 +105,9 @@ pub trait Network: Send + Sync + 'static {
         requests: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Result<Bytes, NetworkError>>, NetworkError>>;
 
-    /// Sends a small message and waits at most `timeout` for the response. Must never queue behind
-    /// the bytes of `append_stream` or `snapshot`: heartbeats and votes come this way. The peer
-    /// passes it to [`RaftLog::handle_control`](crate::RaftLog::handle_control).
+    /// Sends a small message and waits at most `timeout` for the response. The message must never queue behind the
+    /// bytes of `append_stream` or `snapshot`, because heartbeats and votes are sent this way. The peer passes the
+    /// message to [`RaftLog::handle_control`](crate::RaftLog::handle_control).
     fn control(
         &self,
         target: Target,

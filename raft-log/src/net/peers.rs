@@ -1,4 +1,4 @@
-//! What all connections of a group share.
+//! The state that all connections of a group share.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -44,7 +44,7 @@ pub(crate) struct Peers<R: AsyncRuntime> {
     pub(crate) flags: LeaderFlags,
 }
 
-/// What a replica's timers and its connections share.
+/// The flags that a replica's timers and its connections share.
 #[derive(Default)]
 pub(crate) struct LeaderFlags {
     /// A heartbeat got no response in time, so the next one is sent early.
@@ -77,7 +77,7 @@ impl<R: AsyncRuntime> Peers<R> {
         }
     }
 
-    /// Sends a request to `member`, with the same timeout as a heartbeat.
+    /// Sends a request to `member`. As for a heartbeat, the timeout is one lease.
     pub(crate) async fn call(
         &self,
         member: ReplicaId,

@@ -1,4 +1,4 @@
-//! The receiving side: what a node passes in from its transport.
+//! The receiving side: handles the messages that a node passes in from its transport.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,8 +27,8 @@ use crate::type_config::{EntryPayload, TypeConfig, log_id, position};
 
 type C<R> = TypeConfig<R>;
 
-/// A function that says whether there is room for commands of a given size. Entries without a command are always
-/// accepted.
+/// A function that says whether this node has room to store commands of a given total size. Entries without a command
+/// are always accepted.
 pub type Room = Arc<dyn Fn(usize) -> bool + Send + Sync>;
 
 /// Handles the messages of one replica's peers.
@@ -176,7 +176,7 @@ impl<R: AsyncRuntime> Server<R> {
         frame::encode(&response).map_err(refused)
     }
 
-    /// Handles the offer of a large snapshot, and reserves what it needs.
+    /// Handles the offer of a large snapshot, and reserves a slot and disk space for it.
     pub(crate) async fn snapshot_offer(&self, payload: Bytes) -> Result<Bytes, NetworkError> {
         let offer: Offer = frame::decode(&payload).map_err(refused)?;
         let machine = self.machine.clone();
@@ -192,13 +192,13 @@ impl<R: AsyncRuntime> Server<R> {
         frame::encode(&response).map_err(refused)
     }
 
-    /// Returns whether a snapshot is being received or installed.
+    /// Handles a sender's request for progress. The response says whether a snapshot is being received or installed.
     pub(crate) fn snapshot_progress(&self) -> Result<Bytes, NetworkError> {
         frame::encode(&self.receiving.try_lock().is_err()).map_err(refused)
     }
 
-    /// Receives a snapshot: stages it, verifies that it is whole, installs it, and responds when it is
-    /// durable. A transfer that breaks changes nothing but what is [staged](StateMachine::staged).
+    /// Receives a snapshot: stages it, verifies that it is complete, installs it, and responds when it is durable. A
+    /// transfer that breaks off changes only the [staged](StateMachine::staged) data.
     pub(crate) async fn snapshot(
         &self,
         header: Bytes,
@@ -208,7 +208,8 @@ impl<R: AsyncRuntime> Server<R> {
         let last_membership = membership::decode_stored(&header.membership).map_err(refused)?;
         let current = self.raft.metrics().borrow_watched().vote;
         if current > frame::from_stored(header.vote) {
-            // The sender has stopped leading. Don't transfer the rest.
+            // The sender's vote is outdated, so it no longer leads. Respond with the newer vote, without receiving the
+            // snapshot.
             return frame::encode(&frame::to_stored(&current)).map_err(refused);
         }
         self.contradictions.check(header.vote.term, [header.position])?;

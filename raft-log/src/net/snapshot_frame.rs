@@ -1,8 +1,8 @@
-//! A snapshot on the wire: for a large one an offer, then a header, then frames.
+//! The wire format of a snapshot: a header, followed by frames. A large snapshot is announced by an offer first.
 //!
-//! Frame: `u32 crc32c` of the rest (LE), `u8 kind`, body. Kind 0 carries a chunk; kind 1 is the end
-//! and carries the number of chunks and their total length (u64 LE each). A stream that breaks has
-//! no end frame, so a truncated snapshot is never installed.
+//! Frame: `u32 crc32c` of the rest (LE), `u8 kind`, body. Kind 0 carries a chunk; kind 1 is the end and carries the
+//! number of chunks and their total length (u64 LE each). A stream that breaks has no end frame, so a truncated
+//! snapshot is never installed.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,8 @@ pub(crate) struct Offer {
     pub(crate) is_voter: bool,
 }
 
-/// The state machine's description of what it has staged, or why the snapshot has to wait.
+/// The response to an `Offer`: the state machine's description of the data that it has staged, or the reason why the
+/// snapshot has to wait.
 pub(crate) type OfferReply = Result<Vec<u8>, Refusal>;
 
 /// What the receiver must know before the first chunk.

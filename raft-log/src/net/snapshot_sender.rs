@@ -21,7 +21,8 @@ use crate::config::GroupConfig;
 use crate::machine::SnapshotReader;
 use crate::offload::{run_blocking, run_in_lane};
 
-/// The text with which a version that doesn't know offers refuses one.
+/// Part of the error message with which an older version refuses an offer, because it doesn't know that kind of
+/// message.
 const UNKNOWN_KIND: &str = "unknown kind";
 
 /// Why an attempt ended without the receiver's response. openraft then retries.
@@ -94,7 +95,8 @@ impl<R: AsyncRuntime> SnapshotSender<R> {
             }
         }
         if matches!(sent, Err(SendError::Read(_))) {
-            // Pause first, because the next attempt would read everything up to the same damage again.
+            // Pause before returning the error, because the next attempt would read the snapshot from the start and
+            // probably fail at the same damage.
             R::sleep(self.idle_timeout()).await;
         }
         sent
@@ -216,7 +218,7 @@ struct Progress {
 /// The frames of a snapshot, which are read as the transport asks for them. After a read error, the stream ends without
 /// an end frame, so the receiver refuses the snapshot.
 struct Frames<R: AsyncRuntime> {
-    /// `None` after the last frame.
+    /// `None` after the last chunk has been read.
     reader: Option<Box<dyn SnapshotReader>>,
     total: Total,
     /// A chunk that waits for the token bucket.

@@ -37,8 +37,8 @@ impl<R: AsyncRuntime> Spares<R> {
     /// Chooses the spares. The followers are ordered by `rank`; the first ones make up the majority, and the rest are
     /// spares.
     ///
-    /// A follower is not a spare if it has more entries than a follower of the majority, because the latter must then
-    /// be slow or dead. Learners are always spares. A joint configuration has no spares at all.
+    /// One of the rest is not made a spare if it has more entries than a follower in the majority, because that
+    /// follower must then be slow or dead. Learners are spares too. A joint configuration has no spares at all.
     pub(crate) fn choose(
         &self,
         voters: &[Vec<ReplicaId>],
@@ -59,16 +59,17 @@ impl<R: AsyncRuntime> Spares<R> {
         *self.replicas.lock() = spares;
     }
 
-    /// Returns the end of a spare's pause, in which it gets no further messages, or `None` if there is no pause.
+    /// Returns the time until which `follower` gets no further messages, or `None` if it isn't a spare or should get no
+    /// pause.
     ///
-    /// `idle` is how long the leader waited before it had the latest entries for this follower. If that is at least the
-    /// lag, entries are so rare that a pause would collect nothing and only cost a wake-up.
+    /// `idle` is how long the leader had to wait for the entries that it has just sent to this follower. If that is at
+    /// least the lag, entries are so rare that a pause would collect nothing and only cost a wake-up.
     pub(super) fn pause_of(&self, follower: ReplicaId, idle: Duration) -> Option<R::Instant> {
         let pauses = idle < self.lag && self.replicas.lock().contains(&follower);
         pauses.then(|| self.beats.next(R::Instant::now(), self.lag))
     }
 
-    /// Sends at once what is held back: entries for spares, and commit indexes.
+    /// Makes the leader send at once the entries for spares and the commit indexes that it is holding back.
     pub(crate) fn hurry(&self) {
         self.hurry.send_replace(());
     }

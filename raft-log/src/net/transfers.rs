@@ -1,4 +1,5 @@
-//! What the large snapshots of all groups of a node share: a rate, the admission of incoming ones, and counters.
+//! The state that the large snapshots of all groups of a node share: a rate limit, the admission of incoming snapshots,
+//! and counters.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -19,7 +20,8 @@ const MAX_INSTALLS: usize = 2;
 /// A refusal that repeats is logged this often.
 pub(super) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The disk space that a snapshot of a group may take, in bytes; `None` while it is unknown.
+/// A function that returns how many bytes of disk space a snapshot of a group may take, or `None` while that is
+/// unknown.
 pub(crate) type FreeSpace = Box<dyn Fn(GroupId) -> Option<u64> + Send + Sync>;
 
 /// Why a node doesn't accept a snapshot now. The leader offers it again. Variants are sent by position, so new ones
@@ -35,7 +37,7 @@ pub(crate) enum Refusal {
     NoSpace { needed_bytes: u64, free_bytes: u64 },
 }
 
-/// What a node has done with large snapshots since its start.
+/// Counters of the large snapshots that a node has sent and received since its start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TransferStats {
     /// The bytes that the node has sent.
@@ -54,7 +56,7 @@ pub struct TransferStats {
 struct Incoming<I> {
     /// The disk space that the snapshot has yet to take.
     needed_bytes: u64,
-    /// When an accepted offer lapses; `None` once the snapshot is arriving.
+    /// When the reservation of an accepted offer expires. `None` after the snapshot has begun to arrive.
     expires: Option<I>,
 }
 
@@ -133,7 +135,8 @@ impl<R: AsyncRuntime> Transfers<R> {
         Ok(())
     }
 
-    /// Admits a snapshot that begins. An older version sends it without an offer, so its size is unknown.
+    /// Admits a snapshot that has begun to arrive. If it has no reservation, because an older version sends it without
+    /// an offer, a slot is reserved now. No disk space is reserved then, because the size is unknown.
     pub(super) fn admit(&self, log: LogKey) -> Result<Admitted<'_, R>, Refusal> {
         let was_offered = self.claim(log);
         if !was_offered {
@@ -147,7 +150,8 @@ impl<R: AsyncRuntime> Transfers<R> {
         })
     }
 
-    /// Keeps the reservation of `log` from lapsing. Returns whether there is one.
+    /// Keeps the reservation of `log` from expiring. Returns false if there is no reservation, or if it was already
+    /// claimed.
     fn claim(&self, log: LogKey) -> bool {
         let mut incoming = self.incoming.lock();
         incoming
@@ -183,7 +187,8 @@ pub(super) struct Admitted<'a, R: AsyncRuntime> {
 }
 
 impl<R: AsyncRuntime> Admitted<'_, R> {
-    /// Waits until a chunk may be written. Fails if something else has filled the disk meanwhile.
+    /// Waits until the rate limit allows a chunk to be written. Fails if the disk has filled up since the snapshot was
+    /// admitted.
     pub(super) async fn receive(&self, bytes: u64) -> Result<(), Refusal> {
         let transfers = self.transfers;
         transfers.received_bytes.fetch_add(bytes, Relaxed);

@@ -15,7 +15,8 @@ type Rt = SimRuntime;
 const LATE: Duration = Duration::from_millis(180);
 const MANY_LEASES: Duration = Duration::from_secs(4);
 
-/// A group whose leader has only openraft's heartbeats, and gets each response late.
+/// Returns a cluster and its leader. Node heartbeats are refused, so the leader uses only openraft's heartbeats, and it
+/// gets each response late.
 async fn with_late_heartbeats() -> (Cluster<Rt>, Node) {
     let (cluster, leader) = Cluster::<Rt>::formed(3, WriterMode::Task).await;
     cluster.commit("first").await;

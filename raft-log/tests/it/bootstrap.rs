@@ -93,7 +93,7 @@ fn a_majority_starts_the_group_also_if_it_restarts_before_the_first_election() {
     }
 }
 
-/// Releases up to 0.7.0 can leave such logs.
+/// Releases up to 0.7.0 can leave logs that have a vote but no entry.
 #[test]
 fn voters_that_have_stored_only_a_vote_start_the_group() {
     SimRuntime::with_seed(1).block_on(async {

@@ -1,4 +1,4 @@
-//! Three nodes in one process: what users of the log see.
+//! Tests the log's public behavior with three nodes in one process.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::SeqCst;
