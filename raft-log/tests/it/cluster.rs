@@ -144,8 +144,8 @@ async fn a_leader_reads_with_a_majority_that_follows_it() {
     let follows = |node| cluster.group(node).last_vote().unwrap();
     let group = cluster.group(leader);
     assert_eq!(group.read_index_with(&[follows(rest[0])]), Some(index));
-    // The leader's own vote and a non-member's vote are not a majority, even if the leader's vote is passed in again. A
-    // follower gives no read index.
+    // The leader's own vote and a non-member's vote are not a majority, even if the leader's vote is also passed as an
+    // argument. A follower returns no read index, whatever votes it is given.
     let stranger = LastVote {
         replica: 999,
         ..follows(rest[0])
@@ -220,7 +220,8 @@ async fn leadership_moves_on_request() {
     cluster.shutdown().await;
 }
 
-/// Makes everything durable on all running nodes, purges it from every log, and waits for that.
+/// Flushes the state machines of `nodes`, purges all applied entries from their logs, and waits until the purges are
+/// done.
 async fn flush_and_purge(cluster: &Cluster<Rt>, nodes: &[u64]) {
     for node in nodes {
         let group = cluster.group(*node);
@@ -232,8 +233,8 @@ async fn flush_and_purge(cluster: &Cluster<Rt>, nodes: &[u64]) {
     }
 }
 
-/// Returns a cluster of three nodes, and the node that is down and lacks 50 commands that the others have purged from
-/// their logs.
+/// Returns a cluster of three nodes, and the id of one node that is down. That node lacks 50 commands, which the other
+/// nodes have purged from their logs.
 async fn with_a_node_behind() -> (Cluster<Rt>, u64) {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
     let lagging = cluster.others(leader)[0];

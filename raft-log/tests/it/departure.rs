@@ -1,4 +1,4 @@
-//! Whether a replica has left its group, according to the leader.
+//! Tests how a replica asks the leader whether it has left its group.
 
 use std::time::Duration;
 
@@ -30,7 +30,8 @@ async fn with_a_learner() -> (Cluster<Rt>, Node) {
     (cluster, leader)
 }
 
-/// Asks from the replica's own node whether it has left, with the timeout `limit`.
+/// Asks the leader whether `replica` has left the group, with the timeout `limit`. The request is sent from that
+/// replica's own node.
 async fn has_left(cluster: &Cluster<Rt>, replica: u64, limit: Duration) -> bool {
     let log = cluster.log(cluster.node_of(replica));
     log.has_left(GROUP, replica, &[101, 102, 103], limit).await

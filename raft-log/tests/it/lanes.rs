@@ -1,4 +1,4 @@
-//! Which lane each part of a group's work is in.
+//! Tests in which lane each part of a group's work runs.
 
 use std::collections::HashSet;
 

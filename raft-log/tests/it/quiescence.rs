@@ -117,8 +117,9 @@ fn many_idle_groups_send_one_message_for_each_pair_of_nodes_and_beat() {
     });
 }
 
-/// The node heartbeats of another group also give a single-voter group a lease. A write to the single-voter group must
-/// not try to renew that lease, because it would wait a whole interval for responses that nobody sends.
+/// Another group's node heartbeats also count as confirmations for a single-voter group on the same node. A write to
+/// the single-voter group must still not try to renew openraft's lease, because it would wait a whole interval for
+/// responses that nobody sends.
 #[test]
 fn a_write_to_the_only_voter_waits_for_no_heartbeat_on_a_node_with_peers() {
     SimRuntime::with_seed(1).block_on(async {
@@ -157,7 +158,7 @@ fn a_write_to_a_quiescent_group_waits_for_no_heartbeat_and_all_apply_it() {
             for node in cluster.ids() {
                 assert_eq!(cluster.group(node).applied(), Some(written.position));
             }
-            // The next write comes at another moment between two beats.
+            // Shift the next write to a different phase of the heartbeat period.
             Rt::sleep(3 * BEAT + BEAT / 5).await;
         }
         assert_eq!(cluster.hub.recorded(HEARTBEAT).len(), heartbeats);

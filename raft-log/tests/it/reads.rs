@@ -12,12 +12,12 @@ use crate::support::network::LAST_VOTE;
 use crate::{Rt, THREAD};
 
 /// A leader has been replaced, and a read begins on it. Then the responses to its earlier entries arrive, one of them
-/// after the old leader has sent another message. These responses must not count as proof that it was still the leader
+/// after the old leader has sent another message. These responses must not count as proof that the old leader still led
 /// when the read began.
 #[tokio::test(flavor = "multi_thread")]
 async fn late_answers_to_entries_confirm_no_read() {
     let mut cluster = Cluster::<Rt>::new(3, THREAD);
-    // No timeout expires before all held messages have arrived.
+    // Raise the timeouts, so that none expires before all held messages have arrived.
     cluster.config.quorum_timeout_ms = LIMIT.as_millis() as u64;
     cluster.config.append_ack_timeout_ms = LIMIT.as_millis() as u64;
     let old = cluster.form().await;
@@ -61,7 +61,8 @@ async fn late_answers_to_entries_confirm_no_read() {
     };
     tokio::time::timeout(LIMIT, asked).await.unwrap();
 
-    // One response commits the entry. The leader notifies the other follower.
+    // Release one follower's response, which commits the entry. The old leader then sends the new commit index to the
+    // other follower.
     let mut appends = hub.appends();
     let link = (old, follower);
     let sent = appends.borrow_and_update().get(&link).copied();
@@ -69,7 +70,7 @@ async fn late_answers_to_entries_confirm_no_read() {
     let notified = appends.wait_for(|appends| appends.get(&link).copied() > sent);
     drop(tokio::time::timeout(LIMIT, notified).await.unwrap().unwrap());
     // Release the other follower's response. It answers the entry, and must not be mistaken for a response to the
-    // notification.
+    // message with the commit index.
     hub.release_responses((follower, old));
     let replica = cluster.replica(follower);
     let heard = |status: &GroupStatus| status.matched.get(&replica) == Some(&Some(late));
@@ -158,7 +159,8 @@ async fn voters_that_do_not_know_the_question_confirm_a_leader_too() {
     let index = cluster.commit("one").await;
     cluster.hub.refuse(&[LAST_VOTE]);
     assert_eq!(cluster.group(leader).read_index(LIMIT).await, Ok(index));
-    // Expect only one such request, because one follower may have confirmed the leader before the other was asked.
+    // Don't expect a request to each follower, because one follower may have confirmed the leader before the other was
+    // asked.
     assert!(!cluster.hub.recorded(LAST_VOTE).is_empty());
     cluster.shutdown().await;
 }

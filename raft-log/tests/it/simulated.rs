@@ -136,7 +136,8 @@ fn heartbeats_are_rare_until_one_is_lost() {
             Rt::sleep(Duration::from_secs(9)).await;
             sent() - before
         };
-        // The heartbeats just after the election aren't aligned to the beat, so the first period is ignored.
+        // The heartbeats just after the election aren't aligned to the node's shared clock, so the first period is
+        // ignored.
         in_nine_seconds().await;
         let at_rest = in_nine_seconds().await;
         assert!((58..=62).contains(&at_rest), "{at_rest} to two followers");
@@ -156,10 +157,11 @@ fn heartbeats_are_rare_until_one_is_lost() {
     });
 }
 
-/// Kills the leader of a three-node group. `slow` is the number of followers on which a sync takes 400 ms.
+/// Kills the leader of a three-node group, and returns the cluster and the killed node. `slow` is the number of
+/// followers on which a sync takes 400 ms.
 async fn leaderless_with_slow_disks(slow: usize) -> (Cluster<Rt>, u64) {
     let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
-    // A node's defaults.
+    // Use a node's default timeouts.
     cluster.config.heartbeat_interval_ms = 75;
     cluster.config.election_timeout_min_ms = 250;
     cluster.config.election_timeout_max_ms = 375;

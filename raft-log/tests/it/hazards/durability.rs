@@ -162,7 +162,7 @@ async fn a_state_machine_behind_the_purge_is_refused_at_open() {
 }
 
 /// A deposed leader has entries that nobody else has, and a snapshot of the next term replaces them. The power fails
-/// after the snapshot is durable, and before the truncation of the log is.
+/// when the snapshot is already durable, but the truncation of the log isn't yet.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_contradicts_an_installed_snapshot_is_dropped_at_open() {
     let (mut cluster, old) = Cluster::<Rt>::formed(3, THREAD).await;
@@ -197,7 +197,8 @@ async fn a_log_that_contradicts_an_installed_snapshot_is_dropped_at_open() {
     cluster.shutdown().await;
 }
 
-/// A disk lost what it had synced, as with a torn write-ahead log, and nothing is proposed afterwards.
+/// A disk loses entries that it had synced, as with a torn write-ahead log. The replica must get them again even though
+/// nothing is proposed afterwards.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_lost_acknowledged_entries_gets_them_again() {
     let (mut cluster, leader) = Cluster::<Rt>::formed(3, THREAD).await;
@@ -264,7 +265,7 @@ async fn a_replica_follows_no_leader_that_lacks_its_committed_entries() {
     let mut contradicted = cluster.contradicted.subscribe();
     let reported = tokio::time::timeout(LIMIT, contradicted.wait_for(|all| !all.is_empty()));
     assert_eq!(*reported.await.unwrap().unwrap(), [cluster.replica(leader)]);
-    // The contradicted replica may know no leader, so it can't be asked who leads.
+    // The replica that has found the contradiction may know no leader, so only the other two nodes are asked who leads.
     cluster.commit_among(&[restored, away], "later").await;
     assert_eq!(cluster.machine(leader).applied().commands, before);
     cluster.shutdown().await;

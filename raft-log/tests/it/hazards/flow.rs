@@ -154,8 +154,8 @@ async fn an_unreachable_peer_is_not_hammered() {
     while started.elapsed() < Duration::from_secs(2) {
         group.propose("x".into()).await.unwrap();
     }
-    // The backoff is 25 to 50 ms at first, and up to a second later. That makes about ten tries in two seconds, instead
-    // of thousands.
+    // The backoff is 25 to 50 ms at first, and grows to at most a second. That makes about ten tries in two seconds,
+    // instead of thousands.
     let tries = cluster.hub.opened_streams.load(SeqCst) - before;
     assert!((1..=40).contains(&tries), "{tries} tries in two seconds");
     cluster.shutdown().await;

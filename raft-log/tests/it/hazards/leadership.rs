@@ -1,4 +1,4 @@
-//! Who leads, after restarts and changes.
+//! Tests which replica leads after restarts and membership changes.
 
 use std::time::{Duration, Instant};
 
@@ -58,7 +58,7 @@ async fn a_restarted_replica_gives_no_vote_for_one_lease() {
     cluster.shutdown().await;
 }
 
-/// Checks RFT-6. A campaign is a vote for the replica itself, so it would violate the lease like any other vote.
+/// Checks RFT-6. A replica that campaigns votes for itself, which would violate the lease like any other vote.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_replica_is_no_candidate_for_one_lease() {
     let (mut cluster, _) = Cluster::<Rt>::formed(1, THREAD).await;

@@ -1,4 +1,4 @@
-//! What a replica says when its quorum is gone.
+//! Tests which errors a replica returns when its quorum is gone.
 
 use std::time::{Duration, Instant};
 

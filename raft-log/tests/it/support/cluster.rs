@@ -15,7 +15,7 @@ use super::machine::{MachineDisk, TestMachine};
 use super::network::{Hub, Link, Node};
 
 pub const GROUP: u32 = 1;
-/// The timeout of waits, long enough for a loaded machine. A wait normally ends with its condition, long before this.
+/// The timeout of waits, long enough for a loaded machine. A wait normally ends much earlier, when its condition holds.
 pub const LIMIT: Duration = Duration::from_secs(60);
 
 pub struct Cluster<R: AsyncRuntime> {
@@ -267,7 +267,8 @@ impl<R: AsyncRuntime> Cluster<R> {
             .unwrap_or_else(|_| panic!("not committed"))
     }
 
-    /// Waits until all these nodes applied what the leader committed, then compares them.
+    /// Waits until all these nodes have applied every committed entry. Asserts that they have applied the same
+    /// commands, and returns those commands.
     pub async fn converge(&self, nodes: &[Node]) -> Vec<Bytes> {
         let leader = self.leader_among(nodes).await;
         let index = self.group(leader).read_index(LIMIT).await.unwrap();

@@ -1,4 +1,4 @@
-//! A state machine that keeps every command it applied, in order, and is durable only on request.
+//! A state machine that keeps all applied commands in order. Its state becomes durable only when a test flushes it.
 
 use std::collections::HashSet;
 use std::io;
@@ -49,7 +49,7 @@ impl MachineDisk {
     }
 }
 
-/// The steps that have run, each with the lane of its thread.
+/// The names of the operations that have run, each with the lane of the thread that ran it.
 type Lanes = Arc<Mutex<HashSet<(&'static str, Lane)>>>;
 
 type OnMembership = Box<dyn Fn(&Bytes) + Send + Sync>;
@@ -82,7 +82,7 @@ impl TestMachine {
         })
     }
 
-    /// A machine that is durable as soon as it applied.
+    /// Opens a machine that makes each entry durable as soon as it has applied it.
     pub fn open_flushing(disk: MachineDisk) -> Arc<Self> {
         let live = Arc::new(Mutex::new(disk.load()));
         Arc::new(Self {
@@ -129,7 +129,8 @@ impl StateMachine for TestMachine {
         self.resumed.wait_while(&mut self.paused.lock(), |paused| *paused);
         let mut live = self.live.lock();
         let next = live.position.map_or(0, |at| at.index + 1);
-        // openraft's suite starts in the middle of a log.
+        // Machines with `flush_always` are exempt from this check, because openraft's test suite uses them, and it
+        // starts in the middle of a log.
         assert!(
             position.index == next || self.flush_always,
             "entries are applied in order, each once"
@@ -213,7 +214,7 @@ struct Chunks {
     content: Bytes,
     chunk: usize,
     skipped: u64,
-    /// The first chunk of a large snapshot: the offset at which its content begins.
+    /// The offset at which the content of a large snapshot begins. It is sent as the first chunk.
     header: Option<u64>,
 }
 

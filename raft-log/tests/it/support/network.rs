@@ -56,7 +56,7 @@ struct State<R: AsyncRuntime> {
     /// If set, snapshots pause before the frame with this number.
     snapshot_gate: watch::Sender<Option<u64>>,
     recorded: Vec<(Target, u32, Bytes)>,
-    /// How many messages, streams and snapshots were begun for each node.
+    /// The number of control messages, streams and snapshots that were begun, keyed by the receiving node.
     begun: BTreeMap<Node, u64>,
 }
 
@@ -122,7 +122,7 @@ impl<R: AsyncRuntime> Hub<R> {
         self.state.lock().lost = kinds.iter().copied().collect();
     }
 
-    /// Lets nodes refuse control messages of these kinds.
+    /// Makes all nodes refuse control messages of these kinds.
     pub fn refuse(&self, kinds: &[u32]) {
         self.state.lock().unknown = kinds.iter().copied().collect();
     }
