@@ -77,7 +77,8 @@ impl Killed {
         fs::read(&self.log).unwrap()
     }
 
-    /// Opens a copy of the database whose newest log has the content `log`, and returns the indexes that it finds.
+    /// Opens a copy of the database whose newest log has the content `log`, and returns the indexes of the entries in
+    /// that copy.
     fn reopened(&self, log: &[u8]) -> Result<Vec<u64>, DatabaseError> {
         let copy = tempfile::tempdir().unwrap();
         for file in fs::read_dir(self.directory.path()).unwrap() {
@@ -110,7 +111,7 @@ fn newest(directory: &Path) -> (PathBuf, usize) {
     (log, length as usize)
 }
 
-/// Writes the memtable of a family to an SST file, and so begins another log.
+/// Writes the memtable of a column family to an SST file, which makes RocksDB begin a new write-ahead log.
 fn flush(database: &Db, family: &str) {
     database.flush_cf(&database.cf_handle(family).unwrap()).unwrap();
 }

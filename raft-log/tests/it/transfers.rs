@@ -76,14 +76,14 @@ impl Fixture {
         seconds
     }
 
-    /// The bytes that the leader has sent and skipped.
+    /// Returns the number of bytes that the leader has sent, and the number that it has skipped.
     fn sent(&self) -> (u64, u64) {
         let stats = self.cluster.log(self.leader).transfer_stats();
         (stats.sent_bytes, stats.skipped_bytes)
     }
 }
 
-/// At this rate, each chunk takes longer than either timeout.
+/// At the rate that this test sets, each chunk takes longer than both the idle timeout and the install timeout.
 #[test]
 fn a_slow_transfer_keeps_the_rate_of_either_end_and_never_times_out() {
     for (sending, receiving) in [(40, 0), (0, 40), (40, 40)] {

@@ -14,7 +14,7 @@ use crate::signal::line_stream;
 const BATCH_TEXT_BYTES: usize = 512 << 10;
 /// The approximate maximum size of the decoded streams that a read caches.
 const MAX_CACHED_BYTES: usize = 4 << 20;
-/// Marks an item that has no code in the batch yet.
+/// A placeholder in `stream_codes` for a stream that has no code in the batch yet.
 const UNKNOWN: u32 = u32::MAX;
 
 /// A cache of decoded streams, keyed by their encoded bytes. Most tables of a read have the same streams.
@@ -45,7 +45,8 @@ pub(crate) struct Batches<'a> {
     table: &'a Table,
     texts: Option<Texts<'a>>,
     metadata: Option<Rows<'a>>,
-    /// The codes that streams and pairs of metadata have in the batch.
+    /// Maps the table's codes of streams to their codes in the batch. `pair_codes` does the same for the name-value
+    /// pairs of metadata.
     stream_codes: Vec<u32>,
     pair_codes: HashMap<(u32, u32), u32>,
     pub(crate) batch: LineBatch,

@@ -1,4 +1,4 @@
-//! Log lines in the store of records: their columns, and reads of them.
+//! Stores log lines in the columns of a record store, and reads them.
 
 mod batches;
 mod page;

@@ -1,5 +1,6 @@
-//! Pages of lines. Lines are ordered by their [`LinePosition`] and then by their arrival, which is the same on every replica, before
-//! and after flushes and compactions. So a [`Cursor`] loses and repeats no line, wherever the next page is read.
+//! Pages of lines. Lines are ordered by their [`LinePosition`] and then by their arrival. This order is the same on
+//! every replica, and flushes and compactions don't change it. So paging with a [`Cursor`] neither loses nor repeats a
+//! line, whichever replica serves the next page.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -14,18 +15,20 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::batches::{Batches, StreamCache};
 
-/// The first batch of a table has this many rows, and each further one twice as many as the one before.
+/// The first batch that is read from a table has this many rows. Each further batch has twice as many as the one
+/// before.
 const FIRST_ROWS: usize = 128;
 
 /// Runs the stages of a query on a batch. It calls the visitor with the row and the entry of each line that passes,
 /// until the visitor returns false.
 pub type Stages<'a> = dyn FnMut(&LineBatch, &mut dyn FnMut(usize, Entry) -> bool) + 'a;
 
-/// The number of lines at its `LinePosition` for which a cursor stores individual hashes. These are the lines that were
-/// returned last.
+/// Several lines can have the same `LinePosition`. A cursor stores individual hashes for at most this many of the lines
+/// at its position: those that were returned last.
 const KNOWN_LINES: usize = 16;
 
-/// The position of a line among the lines of a tenant. Lines with the same stream and time are in the same group.
+/// The position of a line among the lines of a tenant. Lines with the same stream and time are in the same line group,
+/// so their log indexes are comparable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinePosition {
     /// The time of the line, in Unix nanoseconds.
@@ -46,7 +49,7 @@ impl LinePosition {
     }
 }
 
-/// The end of a page.
+/// Marks the end of a page, so that the next page can continue from there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
     position: [u64; 3],
@@ -87,7 +90,8 @@ impl Returned {
     }
 }
 
-/// Returns a hash of everything by which a deletion can distinguish the lines at one `LinePosition`.
+/// Returns a hash of a line's text and metadata. These are all the fields by which a deletion can distinguish the lines
+/// at one `LinePosition`.
 fn line_hash(batch: &LineBatch, row: usize) -> u32 {
     let own = batch
         .metadata_of(row)
@@ -118,9 +122,11 @@ pub struct PageRequest {
 pub struct Page {
     /// The lines, in the order of the request.
     pub lines: Vec<(LinePosition, Entry)>,
-    /// Whether more lines may follow. If this is true, the page has at least one line.
+    /// Whether more lines may follow. If this is true, the page has at least one line, except in a page from
+    /// `Lines::arrived`.
     pub is_cut: bool,
-    /// Whether a deletion has made it impossible to tell where the previous page ended. If so, this page is wrong.
+    /// Whether a deletion has made it impossible to tell where the previous page ended. If so, this page may lack lines
+    /// and must not be used.
     pub has_lost_cursor: bool,
 }
 
@@ -141,7 +147,8 @@ impl PageRequest {
         position.map(|number| number ^ self.flip())
     }
 
-    /// The cursor after a page of this request, if more lines may follow.
+    /// Returns the cursor for the page after `page`, which is the result of this request. Returns `None` if no more
+    /// lines follow.
     pub fn next(&self, page: &Page) -> Option<Cursor> {
         let position = page.lines.last().filter(|_| page.is_cut)?.0.key();
         let here = page.lines.iter().skip_while(|(other, _)| other.key() != position);
@@ -187,7 +194,8 @@ struct First<'a> {
     bytes: usize,
     /// No line with this rank or a higher one fits into the page.
     end: Option<Rank>,
-    /// The lines at the cursor's `LinePosition` that still have to be skipped. They are added in their order.
+    /// The lines at the cursor's `LinePosition` that earlier pages have returned, and that still have to be skipped.
+    /// `add` gets the lines at that position in their order.
     skipped: Returned,
 }
 
@@ -255,7 +263,8 @@ impl First<'_> {
     fn finish(self) -> Page {
         let flip = self.request.flip();
         // Only one group has lines at the cursor's `LinePosition`. The other groups find no lines to skip, and must not
-        // report the cursor as lost because of that.
+        // report the cursor as lost because of that. So the cursor counts as lost only if some of its `earlier` lines
+        // were skipped, but their number or hashes don't add up.
         let before = self.request.after.map(|after| after.returned.earlier);
         let line = |(rank, (hash, entry)): (Rank, (u32, Entry))| {
             let [time_ns, stream, index, ..] = rank.map(|number| number ^ flip);

@@ -22,8 +22,8 @@ const FOLLOWED_LINES: usize = 100_000;
 pub struct Tail {
     /// The client has the lines of all entries up to and including this index.
     index: u64,
-    /// Set if a range of entries has been read only in part. The range extends from after `index` through the index in
-    /// this field, and the client has its lines up to the cursor.
+    /// Set if a range of entries has been read only in part. That range starts after `index`. This field holds the last
+    /// index of the range, and the cursor up to which the client has the range's lines.
     begun: Option<(u64, Cursor)>,
 }
 
@@ -36,8 +36,8 @@ impl Lines {
         Lines(reader)
     }
 
-    /// Returns a function that says whether the read has to stop. The stages may skip their work once the function
-    /// returns true, because the read checks it again after the stages, and then fails.
+    /// Returns a function that says whether the read has to stop. The stages of a query may skip their work when the
+    /// function returns true. That is safe, because the read calls the function again after the stages, and then fails.
     pub fn stop(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         self.0.stop()
     }
@@ -47,7 +47,7 @@ impl Lines {
         read_page(&self.0, stored_filter(filter), 0..=u64::MAX, request, stages)
     }
 
-    /// Returns the tail at the end of what this reader sees.
+    /// Returns a `Tail` that starts after the last entry that this reader sees.
     pub fn tail(&self) -> Tail {
         Tail {
             index: self.0.scanner.applied_index(),
@@ -56,7 +56,7 @@ impl Lines {
     }
 
     /// Returns a page of the lines that have arrived after `tail`, and moves `tail` past them. The page's `is_cut` is
-    /// set if more have arrived.
+    /// set if more lines may have arrived.
     pub fn arrived(
         &self,
         filter: &LineFilter,
@@ -92,7 +92,8 @@ impl Lines {
         Ok(page)
     }
 
-    /// Visits each matching line once. `visit` returns how much memory it holds, or `None` to stop the scan.
+    /// Visits each matching line once, in batches. `visit` returns how many bytes of memory it holds, or `None` to end
+    /// the scan with `StoreError::Stopped`.
     pub fn scan(
         &self,
         filter: &LineFilter,

@@ -27,12 +27,13 @@ const PAGE: (usize, usize) = (100_000, 64 << 20);
 const MAX_WINDOWS: usize = 16;
 /// The search for missing lines merges time windows that are at most this far apart.
 const MIN_GAP_NS: u64 = 60_000_000_000;
-/// The maximum number of services in a filter. A longer filter costs more than it saves.
+/// The maximum number of services that the search for missing lines filters by. With more services it uses no filter,
+/// because the filter would cost more than it saves.
 const MAX_SERVICES: usize = 16;
 
 /// Returns the stream of a row, and all metadata of the row, sorted by name. The metadata include those of the stream,
-/// because a restore doesn't distinguish the two kinds. The names are spelled as in query results, so that a line from
-/// an export equals the stored line.
+/// because a restore doesn't distinguish the two kinds. As in query results, a name that is also a label of the stream
+/// gets the suffix `EXTRACTED`, so that a line from an export equals the stored line.
 fn whole_line(batch: &LineBatch, row: usize) -> (&Arc<LineStream>, Vec<Label>) {
     let stream = &batch.streams[batch.stream_codes[row] as usize];
     let own = batch
@@ -195,8 +196,8 @@ fn of_their_services(entries: &[Entry]) -> Filter {
         })
 }
 
-/// Returns how many of the lines in a [message](decode_message) the tenant lacks, and the part that adds them. A line
-/// that the message has three times and the store once counts as missing twice.
+/// Finds the lines in a [message](decode_message) that the tenant lacks in `store`. Returns their number, and an
+/// encoded part that adds them. A line that the message has three times and the store once counts as missing twice.
 pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64, Bytes)> {
     let sent = decode_message(&LINES, message)?;
     let mut cache = StreamCache::default();
@@ -244,7 +245,8 @@ pub fn missing_part(store: &Store, tenant: &str, message: &[u8]) -> Result<(u64,
     let lines: Vec<Line> = missing
         .map(|entry| to_line(entry.clone(), &mut streams))
         .collect();
-    // These lines are missing now, so use a new salt: their part must not count as a duplicate of an earlier one.
+    // Use a new salt, so that the part isn't dropped as a duplicate of an earlier part with the same lines. These lines
+    // are known to be missing now.
     let salt = reader.scanner.applied_index();
     let part = encode_part(tenant, line_table(&Vec::from_iter(&lines)), salt);
     Ok((lines.len() as u64, part))

@@ -43,7 +43,7 @@ fn stored_stream(stream: &LineStream) -> Arc<Stream> {
     })
 }
 
-/// Decodes the stream in an item of a table. Returns `None` if it is malformed.
+/// Decodes a stream from an item of a table's dictionary of streams. Returns `None` if the item is malformed.
 pub(crate) fn line_stream(item: &[u8]) -> Option<LineStream> {
     let label = |attribute: Attribute| match attribute.value {
         Value::Text(value) => Some((attribute.key, value)),

@@ -66,7 +66,7 @@ fn formats_are_those_of_the_golden_files() {
     assert_eq!(texts(replica.reopen().find(&ALL)), expected);
 }
 
-/// Returns a replica with one block, whose row group has strings.
+/// Returns a replica with one block, whose row group stores field values as strings in a dictionary.
 fn with_strings() -> Replica {
     let replica = Replica::new(100);
     replica.store.set_writes_strings(true);

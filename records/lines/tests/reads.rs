@@ -1,4 +1,4 @@
-//! Pages, followers and deletions, compared with a list of lines.
+//! Tests paging, tailing and deletions against a plain list of lines.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -226,7 +226,7 @@ fn a_deletion_hides_at_once_and_is_unerased_until_blocks_and_log_are_clean() {
     let replica = replica.reopen();
     assert_eq!(unerased(&replica), 0);
 
-    // The Raft log may be purged of the deleted lines before compaction has erased them from the blocks.
+    // The deleted lines may be purged from the Raft log before compaction has erased them from the blocks.
     replica.delete(&contains("18"));
     replica.flush();
     replica.store.release_deletions(4).unwrap();
@@ -262,8 +262,8 @@ fn a_page_fails_if_its_stages_were_stopped() {
 #[test]
 fn a_deletion_between_two_pages_loses_no_other_line_of_their_time() {
     let letters = "abcdefghijklmnopqrstuvwxyz";
-    // Each case has the length of the first page, the lines that are deleted, and the second page, or `None` if it is
-    // refused.
+    // Each case has the length of the first page, the lines that are deleted, and the expected second page. That page
+    // is `None` if the cursor is lost.
     for (first, deleted, second) in [
         (3, "ac", Some(&letters[3..])),
         (16, &letters[..16], Some(&letters[16..])),

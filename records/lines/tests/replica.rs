@@ -62,7 +62,7 @@ impl Replica {
     }
 
     pub(crate) fn with(options: Options) -> Replica {
-        // Syncs would take most of the time.
+        // Use a directory in memory if possible, because syncs to a disk would take most of the tests' time.
         let dir = TempDir::new_in("/dev/shm").or_else(|_| TempDir::new()).unwrap();
         let store = Store::open(&LINES, dir.path(), options.clone()).unwrap();
         Replica { store, dir, options }

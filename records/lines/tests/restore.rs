@@ -1,4 +1,5 @@
-//! A restore adds exactly the lines that are missing, even though equal lines may all be genuine.
+//! Tests that a restore adds exactly the lines that are missing. Equal lines are not necessarily duplicates, so their
+//! number has to be restored too.
 
 use std::sync::Arc;
 

@@ -138,7 +138,7 @@ fn word(number: u64) -> String {
     String::from_iter(bytes[..12].iter().map(|byte| char::from(b'g' + byte % 16)))
 }
 
-/// Returns lines with a varying address and path.
+/// Returns lines with a varying email address and path.
 pub(crate) fn requests(count: u64) -> Vec<Line> {
     let text = |number: u64| {
         let user = word(number);
@@ -203,7 +203,8 @@ fn random_strings_get_no_keys_and_are_still_found() {
 
 #[test]
 fn strings_keep_their_keys_up_to_the_limit() {
-    // Each string is one gram. The grams all have different hashes, so the index counts every one of them.
+    // Each string is one gram, the four-character unit that the index has keys for. The grams all have different
+    // hashes, so the index counts every one of them.
     let gram = |number: u32| {
         let letter = |digit: u32| char::from(b'g' + (number / 16u32.pow(digit) % 16) as u8);
         String::from_iter([0, 1, 2, 3].map(letter))

@@ -20,8 +20,8 @@ pub const MALFORMED: u8 = 1;
 pub struct Machine {
     /// The replica's records.
     pub store: Arc<Store>,
-    /// The bytes of snapshots that have arrived, which show the planner that a move makes progress. Each running
-    /// install holds a clone of this `Arc`.
+    /// The number of bytes of snapshots that have arrived. The planner of moves uses it to see that a move makes
+    /// progress. Each running install holds a clone of this `Arc`.
     pub received_bytes: Arc<AtomicU64>,
     /// The bytes of the entries that were applied since the log was last purged.
     pub log_bytes: AtomicU64,

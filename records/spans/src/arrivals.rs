@@ -39,10 +39,10 @@ pub struct Arrivals {
     /// The index of the last entry in the range.
     pub through_index: u64,
     /// How far to look back for earlier spans of a trace. A span is included if it arrived at most this long before the
-    /// trace's first entry in the range.
+    /// first entry in the range that has a span of the trace.
     pub lookback_ms: i64,
     /// A range of earlier entries whose spans without a duration are visited too. If it is set, a span whose first copy
-    /// [may be unfinished](may_be_unfinished) also appears with its first finished copy.
+    /// [may be unfinished](may_be_unfinished) can appear twice: as that copy, and as its first finished copy.
     pub unfinished: Option<RangeInclusive<u64>>,
 }
 
@@ -76,13 +76,14 @@ impl Arrivals {
     }
 }
 
-/// Whether a span looks like one that was sent when it started: it has neither a duration nor a status.
+/// Returns whether a span appears to have been sent when it started, before it finished: it has neither a duration nor
+/// a status.
 pub fn may_be_unfinished(span: &Span) -> bool {
     span.duration_ns == 0 && span.status == Status::Unset
 }
 
 struct Trace {
-    /// The arrival time of the trace's first entry in the range.
+    /// The arrival time of the first entry in the range that has a span of this trace.
     first_ms: i64,
     spans: Vec<(Arrival, Span)>,
     earlier: Vec<(Arrival, Span)>,
@@ -103,15 +104,19 @@ impl Trace {
 type Traces = HashMap<u128, Trace>;
 
 impl Spans<'_> {
-    /// Visits each trace that has a span in `arrivals`, ordered by tenant and id.
+    /// Visits each trace that has a span in `arrivals`, ordered by tenant and trace id.
     ///
-    /// `visit` gets those spans, plus the trace's spans from earlier entries that arrived at most `lookback_ms` before
-    /// its first entry in the range. Of the earlier spans, only the latest [`Spans::max_lookback_spans`] are included.
-    /// The spans are ordered by id. A span that arrived twice appears once, with its first entry.
-    /// [`Arrivals::unfinished`] describes the exception. Spans of different kinds are distinct, because Zipkin's
-    /// clients and servers share an id. Restored spans are left out.
+    /// `visit` gets these spans, ordered by span id:
     ///
-    /// The whole range is held in memory. `wanted_of` says for each tenant what to read.
+    /// - the trace's spans in `arrivals`;
+    /// - the trace's spans from earlier entries that arrived at most `lookback_ms` before its first entry in the range.
+    ///   Of these, only the latest [`Spans::max_lookback_spans`] are included.
+    ///
+    /// A span that arrived twice appears once, with the arrival of its first copy; [`Arrivals::unfinished`] describes
+    /// an exception. Spans of different kinds are distinct even if they have the same id, because in Zipkin a client
+    /// span and its server span share an id. Spans that a restore has added are left out.
+    ///
+    /// The whole range is held in memory. `wanted_of` returns for each tenant which fields to read.
     pub fn visit_arrivals<'a>(
         &self,
         arrivals: &Arrivals,
@@ -177,7 +182,8 @@ impl Spans<'_> {
     }
 }
 
-/// Deselects hidden and restored rows, and returns a decoder if any row is left.
+/// Removes the hidden rows and the rows of restored spans from `selection`. Returns a decoder for the remaining rows,
+/// or `None` if no row is left or `only` is `Nothing`.
 pub(crate) fn decoder<'a>(
     scanner: &Scanner,
     source: &Source,

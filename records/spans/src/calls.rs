@@ -14,8 +14,8 @@ use crate::arrivals::{SpanProjection, decoder};
 use crate::fields::{PARENT_IDS, SPAN_IDS, property};
 use crate::store::Spans;
 
-/// Which calls [`Spans::visit_unanswered`] looks at. A call is a client or producer span. Its answer is a server or consumer
-/// span that is its child, or has its id.
+/// Selects the calls that [`Spans::visit_unanswered`] examines. A call is a client or producer span. Its answer is a
+/// server or consumer span that is a child of the call, or has the same id.
 #[derive(Debug, Clone, Copy)]
 pub struct Calls<'a> {
     /// The calls are in the entries after this index.
@@ -26,7 +26,7 @@ pub struct Calls<'a> {
     pub keys: &'a [&'a str],
     /// The index of the last entry that is searched for answers.
     pub answers_through_index: u64,
-    /// An answer arrives at most this long before or after its call.
+    /// A span counts as an answer only if it arrives at most this long before or after the call.
     pub pairing_ms: i64,
     /// A call that arrives again within this time counts as a copy of the first one. This time must not be less than
     /// `pairing_ms`.
@@ -36,15 +36,17 @@ pub struct Calls<'a> {
 /// The calls of a tenant for which no answer was found so far.
 #[derive(Default)]
 struct Open {
-    /// The trace ids of the calls. Most rows belong to other traces, and so need no lookup in `calls`.
+    /// The trace ids of the calls. This set lets rows of other traces, which are most rows, be skipped without a lookup
+    /// in `calls`.
     traces: HashSet<u128>,
-    /// The arrival of each call, by trace id and span id.
+    /// The arrival of each call, keyed by trace id and span id.
     calls: HashMap<(u128, u64), Arrival>,
 }
 
 impl Spans<'_> {
     /// Visits each call without an answer, with its tenant. A call that arrived twice within `copies_ms` appears only
-    /// with its first entry. Restored calls are left out. `wanted_of` says for each tenant what to read.
+    /// once, with the arrival of its first copy. Calls that a restore has added are left out. `wanted_of` returns for
+    /// each tenant which fields to read.
     pub fn visit_unanswered<'a>(
         &self,
         calls: Calls<'_>,
@@ -175,7 +177,7 @@ impl Open {
         Ok(())
     }
 
-    /// Selects one row for each open call that the table has.
+    /// Selects one row for each open call that the table has, and removes those calls from the open ones.
     fn take_rows(&mut self, table: &Table, calls: Calls<'_>) -> Result<Vec<bool>> {
         let mut selection = vec![false; table.rows];
         each_call(table, calls, |row, ids, arrival| {

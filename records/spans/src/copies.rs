@@ -1,7 +1,8 @@
-//! Finds the copies of spans that a scan has to skip.
+//! Finds the copies of spans that a scan has to skip, because another copy of the same span supersedes them.
 //!
-//! Copies have the same trace and start. So a scan in order of start time only has to track the traces in the parts and
-//! row groups near its position. It compares spans only in the few traces that occur in several of these sources.
+//! Copies have the same trace and start. So a scan in order of start time only has to track the traces in the
+//! *sources*, which are parts and row groups, near its position. It compares spans only in the few traces that occur in
+//! several of these sources.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,8 +14,9 @@ use quorate_sorting::Order as _;
 
 use crate::fields::{SPAN_IDS, property};
 
-/// Once this many traces and spans are tracked, those that lie before the scan's current position are forgotten. The
-/// next cleanup happens at twice the number that remain, or at this number if it is higher.
+/// The threshold for a cleanup. When this many traces and spans are tracked, those that lie before the scan's current
+/// position are forgotten. The threshold for the next cleanup is twice the number that remain, but at least this
+/// number.
 const MIN_FORGOTTEN: usize = 4_096;
 
 /// The trace, start, id and kind of a span.
@@ -38,7 +40,7 @@ pub(crate) struct Copies<'a> {
     /// that hold all of its spans. The second value is `None` once the trace's spans have been added to `finals`.
     traces: HashMap<u128, (u64, Option<(u32, u32)>)>,
     finals: HashMap<Key, Row>,
-    /// The rows that are superseded by another copy, by source.
+    /// The rows that are superseded by another copy, keyed by the index of their source.
     superseded: HashMap<u32, Vec<u32>>,
     superseded_rows: usize,
     forget_at: usize,
