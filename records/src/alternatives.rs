@@ -14,8 +14,9 @@ use crate::scan::{Scanner, Source};
 const CACHED_LOOKUPS: usize = 24;
 
 impl Scanner {
-    /// Returns a filter that selects the same rows of `source` as `filter`. It leaves out the tests of the text that,
-    /// according to the index, no row of `source` passes.
+    /// Returns a filter that selects the same rows of `source` as `filter`. If `filter` has a test of any attribute and
+    /// `source` is a local row group, the tests of the text that no row passes, according to the index, are left out.
+    /// Otherwise `filter` is returned unchanged.
     pub(crate) fn simplified<'a>(&self, filter: &'a Filter, source: &Source) -> Result<Cow<'a, Filter>> {
         match source {
             // Skip archived blocks, because reading their index would cost more requests to the object store.

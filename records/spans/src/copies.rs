@@ -68,7 +68,7 @@ impl<'a> Copies<'a> {
     }
 
     /// Deselects the rows of the source at index `index` that are not final copies. Must be called for the sources in
-    /// ascending order of their first start.
+    /// ascending order of their earliest start time.
     pub(crate) fn keep_final(&mut self, index: usize, selection: &mut [bool]) -> Result<()> {
         let starts = self.sources[index].extent().start_ns;
         if self.traces.len() + self.finals.len() >= self.forget_at {
@@ -89,7 +89,7 @@ impl<'a> Copies<'a> {
         let sources = self.sources;
         let scanner = &self.reader.scanner;
         let bounds = |index: usize| sources[index].extent().start_ns;
-        // The runs of earlier sources whose traces turn out to be shared.
+        // The runs of earlier sources whose traces turn out to occur in another source too, keyed by source.
         let mut shared: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
         while let Some(index) = self.unread.pop_if(|index| bounds(*index).min <= starts.max) {
             if bounds(index).max < starts.min {
@@ -131,7 +131,8 @@ impl<'a> Copies<'a> {
         Ok(())
     }
 
-    /// Compares the visible rows of some runs with the copies that are known.
+    /// Compares the visible rows of some runs with the copies in `finals`. Of two copies, the final one is kept there,
+    /// and the other is recorded as superseded.
     fn compare(&mut self, index: usize, table: &Table, runs: &[usize]) -> Result<()> {
         if runs.is_empty() {
             return Ok(());
@@ -167,10 +168,10 @@ impl<'a> Copies<'a> {
     }
 }
 
-/// Whether two rows of a run that is sorted by start have the same start and id.
+/// Returns whether a run may have two rows with the same start and id. The run must be sorted by start.
 fn has_copies(table: &Table, rows: &Range<usize>) -> Result<bool> {
     /// The maximum number of rows with the same start that are compared pairwise. If there are more, the run is assumed
-    /// to have copies, and the hash table finds out whether it does.
+    /// to have copies, and `Copies::compare` finds out whether it does.
     const MAX_COMPARED: usize = 32;
     let mut first = rows.start;
     for same in table.starts()?[rows.clone()].chunk_by(|one, next| one == next) {

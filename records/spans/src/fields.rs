@@ -1,4 +1,5 @@
-//! Spans as a signal of the store: their columns and fields. All numbers here are a part of the formats.
+//! Defines spans as a signal of the store: their columns and fields. All numbers here are part of the disk and wire
+//! formats.
 
 use quorate_attribute::{Attribute, Value, ValueRef, find};
 use quorate_fault::mutant;

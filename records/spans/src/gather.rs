@@ -1,4 +1,5 @@
-//! Reads many traces together, in the order of storage. A trace may be split over any parts and row groups.
+//! Reads many traces together, in the order in which their spans are stored. A trace may be split over any number of
+//! parts and row groups.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -33,11 +34,12 @@ pub struct Outlines {
     pub times: Vec<Option<Window>>,
     /// For each trace, an upper bound on the number of children of any of its spans.
     pub max_children: Vec<u32>,
-    /// How many spans match each filter: first the counts of the first trace, then those of the second, and so on.
+    /// The number of spans that match each filter. The counts of the first trace come first, one for each filter, then
+    /// those of the second trace, and so on.
     pub counts: Vec<u32>,
 }
 
-/// The index of each trace among the requested ones, by trace id.
+/// The index of each trace among the requested ones, keyed by trace id.
 type TraceIndexes = HashMap<u128, usize>;
 
 /// The rows of the requested traces in one part or row group.
@@ -154,7 +156,7 @@ impl Reader {
         self.sources_of_runs(&Vec::from_iter(ids.iter().map(|id| id.0)), around)
     }
 
-    /// Returns a source's rows of the traces in `indexes`, or `None` if none of these rows is visible.
+    /// Returns the rows of `source` that belong to the traces in `indexes`, or `None` if none of these rows is visible.
     fn pieces(&self, source: &Source, indexes: &TraceIndexes) -> Result<Option<Pieces>> {
         let table = self.scanner.table(source)?;
         let runs = table.runs()?.iter();

@@ -113,13 +113,14 @@ impl Reader {
     /// id, kind and start, only the final copy is returned: the longest one, or on a tie the one that arrived first.
     ///
     /// If the trace exceeds `max_spans`, or `max_bytes` of memory including streams, the result has its first spans and
-    /// up to [`MAX_FURTHER_FAILED_SPANS`] further failed ones. The very first span is returned whatever its size. Each
-    /// copy of an omitted span counts as omitted, because recognizing copies would take unbounded memory.
+    /// up to [`MAX_FURTHER_FAILED_SPANS`] further failed ones. The very first span is returned even if it exceeds
+    /// `max_bytes`. Each copy of an omitted span counts as omitted, because recognizing copies would take unbounded
+    /// memory.
     ///
     /// The archive is searched if no span is local, if the archive has spans within an hour of the local ones, or if
-    /// the local spans lack a parent. In the last case the archive is optional. The reader
-    /// [says](quorate_records::Reader::has_skipped_archive) whether the tenant has archived spans that were not
-    /// searched.
+    /// the parent of a local span is missing. In the last case, it is searched only if the reader may read the archive.
+    /// The reader [reports](quorate_records::Reader::has_skipped_archive) whether the tenant has archived spans that
+    /// were not searched.
     pub fn trace(
         &self,
         id: TraceId,
@@ -184,8 +185,9 @@ impl Reader {
         Ok((spans, stored - copies.iter().sum::<u64>()))
     }
 
-    /// Like [`Reader::trace`], but returns the spans that follow the start, id and kind in `after`, and whether more
-    /// follow. It adds no further failed spans, and always searches the archive.
+    /// Like [`Reader::trace`], but returns one page of the trace, and whether more spans follow. `after` is the start,
+    /// id and kind of the last span of the previous page. No further failed spans are added, and the archive is always
+    /// searched.
     pub fn trace_page(
         &self,
         id: TraceId,

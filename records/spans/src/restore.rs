@@ -41,8 +41,9 @@ impl Spans<'_> {
     }
 
     /// Returns the spans in `spans` that the tenant doesn't have, each once and in their original order. Spans of one
-    /// trace are copies if they have the same id, kind and start, as for [`Reader::trace`](crate::Reader::trace). A
-    /// copy counts as missing if it is longer than all other copies.
+    /// trace are copies if they have the same id, kind and start, as for [`Reader::trace`](crate::Reader::trace). Of
+    /// the copies in `spans`, only the longest is considered, and it counts as missing if it is longer than all stored
+    /// copies.
     pub fn missing<'a>(&self, tenant: &str, spans: &'a [Span]) -> Result<Vec<&'a Span>, StoreError> {
         let reader = self.store.reader(tenant, Arc::new(|| false));
         let mut indexes = HashMap::with_capacity(spans.len());
@@ -58,7 +59,8 @@ impl Spans<'_> {
                 *longest = index;
             }
         }
-        // Row groups are sorted by trace, so this order finds most of them in the cache.
+        // Look the traces up in the order of their ids. Row groups are sorted by trace id, so most lookups then find
+        // their row group in the cache.
         let mut traces: Vec<_> = spans.iter().map(|span| span.trace_id).collect();
         traces.sort_unstable_by_key(|id| id.0);
         traces.dedup();
@@ -89,7 +91,7 @@ impl Spans<'_> {
                 remove_stored(&source, *id)?;
             }
         }
-        // A copy has the same start, so the archive is asked only if it has spans from that time.
+        // A copy has the same start as the span, so the archive is read only if it has spans from that time.
         let starts = || spans.iter().map(|span| span.start_ns);
         let start_ns = starts().min().unwrap_or(0);
         let end_ns = starts().max().unwrap_or(0);

@@ -1,5 +1,5 @@
-//! Decides whether a trace is looked up in the archive. That depends on its local spans, so that reading a recent trace
-//! doesn't wait for the object store.
+//! Decides whether a trace is looked up in the archive. The decision depends on the trace's local spans, so that
+//! reading a recent trace doesn't wait for the object store.
 
 use hashbrown::HashSet;
 use quorate_attribute::Window;
@@ -10,9 +10,9 @@ use quorate_traceql::TRACE_REACH_NS;
 
 use crate::fields::{PARENT_IDS, SPAN_IDS};
 
-/// Whether a read looks for archived spans of a trace that are far in time from the trace's local spans. Usually there
-/// are no such spans: a missing parent just hasn't ended yet or wasn't sampled. But a consumer may continue a trace
-/// days after its producer.
+/// Whether a read looks for *far spans*: archived spans of a trace that are far in time from the trace's local spans.
+/// Usually there are no far spans, and a missing parent just hasn't ended yet or wasn't sampled. But a consumer may
+/// continue a trace days after its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FarSpans {
     /// Far spans are not looked for, since a search follows a trace only for [`TRACE_REACH_NS`].

@@ -1,4 +1,4 @@
-//! Spans in the archive: what is listed, what is read, and what is erased.
+//! Tests how spans are archived, read from the archive, and erased there.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -52,7 +52,7 @@ struct Group {
 }
 
 impl Group {
-    /// Returns a group that doesn't join blocks for the archive.
+    /// Returns a group that doesn't merge small blocks for the archive.
     fn new() -> Group {
         Group::with(Options {
             min_archived_bytes: 0,
@@ -282,7 +282,7 @@ fn drafts_after_one_that_was_left_out_hide_nothing() {
     group.settle();
     group.assert_traces(&[1, 2, 3]);
     assert_eq!(group.store().items().len(), 1);
-    // A backup may list its items in several entries, and repeat one.
+    // A backup may list its items in several entries, and may repeat an entry.
     let prepared = group.prepare(LATER);
     [0, 0, 1]
         .into_iter()
@@ -404,7 +404,7 @@ fn the_disk_limit_deletes_local_spans_and_no_archived_one() {
     assert!(relief.refused.is_empty() && matches!(relief.commands[..], [Command::Evict(_)]));
     group.commit(&encode_entry(&SPANS, 1_000, &relief.commands[0]));
     group.assert_traces(&[1, 3, 4]);
-    // The drafts that were prepared before the eviction are still listed, but the evicted spans stay hidden.
+    // The drafts that were prepared before the eviction can still be listed, but the evicted spans stay hidden.
     group.list(&prepared);
     group.settle();
     group.assert_traces(&[1, 3, 4]);
@@ -585,7 +585,7 @@ fn hourly_backups_of_a_quiet_group_leave_about_one_item_for_each_day() {
     }
     assert!(group.store().items().len() <= 8, "{:?}", group.store().items());
     group.assert_traces(&Vec::from_iter(1..=80));
-    // Although items were joined, retention is still accurate to an hour.
+    // Although items were merged, retention is still accurate to an hour.
     group.replicas[0].expire(group.store().watermark_for_age(None, 10 * HOUR_MS).unwrap());
     assert!((70..=71).contains(&group.replicas[0].find(&Filter::EVERY_RECORD).len()));
 }
@@ -642,7 +642,7 @@ fn the_disk_limit_refuses_a_large_tenant_whose_blocks_have_a_small_one_too() {
     group.back_up(LATER);
     let flood = Vec::from_iter((100..400).map(|trace| span(trace, 1)));
     let mut parts = vec![part("flood", &flood), part(TENANT, &flood[..30])];
-    // These tiny tenants make an equal share of the disk smaller than the space that the small tenant uses.
+    // Add many tiny tenants, so that `TENANT` uses more than an equal share of the disk, although it uses little.
     parts.extend((0..18).map(|tiny| part(&tiny.to_string(), &flood[..1])));
     group.commit(&encode_entry(&SPANS, 1_000, &Command::Write(parts)));
     group.settle();

@@ -1,5 +1,5 @@
 //! A model test: two replicas flush, compact, restart and install snapshots at random, while backups move their spans
-//! to the archive. The replicas must answer like a plain list of spans.
+//! to the archive. Reads of the replicas must return the same results as reads of a plain list of spans.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,7 +78,8 @@ impl Model {
         );
     }
 
-    /// Takes one step of a backup. The backup may stop after any step, and any entry may be late or lack a draft.
+    /// Takes one step of a backup. The backup may stop after any step. An entry that lists drafts may be late, or may
+    /// omit some of them.
     fn back_up(&mut self, step: u64, archive: &MemoryArchive, replicas: &[Replica], random: &mut Random) {
         match step % 3 {
             _ if random.below(8) == 0 => {}
@@ -323,12 +324,13 @@ impl Model {
         assert_eq!(found, expected, "{fields:?} by {filter:?} in {window:?}");
     }
 
-    /// Checks reads of many traces. There are so few blocks that spans outside of the window are found too.
+    /// Checks reads of many traces. There are so few blocks that the reads also find all spans outside of the window,
+    /// so the results can be compared with the whole traces.
     fn check_many_traces(&self, store: &Store, random: &mut Random) {
         let tenant = random.pick(&TENANTS);
         let around = random.window();
         let filters = random.some(2, |random| random.filter(0));
-        // Archived blocks outside of the window are not searched.
+        // With an archive, use the widest window, because archived blocks outside of the window are not searched.
         let around = if self.has_archive { Window::ALL } else { around };
         let ids = Vec::from_iter((0..=TRACES).filter(|_| random.below(3) > 0).map(trace_id));
         let limits = TraceLimits {

@@ -1,4 +1,4 @@
-//! Random spans and filters, drawn from so few values that they often match.
+//! Random spans and filters. Their values are drawn from small sets, so that filters often match.
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
-//! A seeded simulation of a span group: three stores follow one log at their own pace, through flushes, compactions, watermarks,
-//! crashes, interrupted snapshots and damage. Raft itself is left to `jepsen-like-tests/sim`, which damages no file.
+//! A seeded simulation of a span group: three stores follow one log at their own pace, through flushes, compactions,
+//! watermarks, crashes, interrupted snapshots and damage. Raft itself is tested in `jepsen-like-tests/sim`, which
+//! doesn't damage files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +47,7 @@ struct Group {
     members: Vec<Member>,
     log: Vec<Entry>,
     requests: Vec<Vec<Span>>,
-    /// For each index, the checksum of the first replica that was checked there.
+    /// For each log index, the checksum of the first replica that was checked at that index.
     checksums: BTreeMap<u64, Checksum>,
     /// The names of the rare events that have occurred in this run.
     seen: BTreeSet<&'static str>,
@@ -84,7 +85,8 @@ impl Group {
         self.log.push(Entry { bytes, visible });
     }
 
-    /// Sends `member` the log of `leader` up to `index`, or a snapshot if that log is purged.
+    /// Sends `member` the log up to `index`. If `leader` has purged entries that the member needs, it first sends a
+    /// snapshot, which may be interrupted.
     fn replicate(&mut self, leader: usize, member: &mut Member, index: u64) {
         let leader = &self.members[leader];
         let store = &member.replica.store;
@@ -133,7 +135,8 @@ impl Group {
         member
     }
 
-    /// Flips a bit, and replaces the replica by an empty one, as a repair does.
+    /// Flips a bit in one of the member's files, and checks that a scrub detects it. Returns an empty member to replace
+    /// it, as a repair does.
     fn rot(&mut self, member: Member) -> Member {
         let store = &member.replica.store;
         let path = self.random.pick(&store.files());

@@ -1,4 +1,4 @@
-//! Scans and reads of many traces, at sizes that the model doesn't reach.
+//! Tests scans and reads of many traces, at sizes that the model test doesn't reach.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
