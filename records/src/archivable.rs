@@ -25,7 +25,7 @@ use crate::page::whole;
 use crate::snapshot::file_chunk;
 use crate::store::Store;
 
-/// Once the Raft entry that lists drafts has reached this size, no further draft is added to it. The next backup
+/// When the Raft entry that lists drafts has reached this size, no further draft is added to it. The next backup
 /// prepares the remaining drafts again.
 const MAX_LISTING_BYTES: usize = 1 << 20;
 
@@ -97,7 +97,8 @@ impl Archivable for Store {
         if has_old_records || self.has_items_due(&view.masks) {
             return Some(entry_of(self.signal(), now_ms, OPEN, &[]));
         }
-        // An empty list marks the last backup as finished. Otherwise deletions would keep waiting for that backup.
+        // There is nothing to archive. If the last backup is still open, return an empty list, which marks it as
+        // finished. Otherwise deletions would keep waiting for that backup.
         let opening = view.masks.archived.opening;
         opening.map(|_| entry_of(self.signal(), now_ms, LIST, &[0]))
     }

@@ -10,8 +10,9 @@ use crate::archived::{Archived, Item, Opening};
 use crate::block::{Block, Location};
 use crate::masks::Masks;
 
-/// How long the state machine waits for a backup to list its items. Deletions are remembered while a backup prepares
-/// items, but after this time they can be forgotten anyway.
+/// How long the state machine waits for a backup to list its items. While a backup prepares items, deletions are
+/// remembered so that they also apply to those items. After this time, they can be forgotten even if the backup hasn't
+/// finished.
 const MAX_OPEN_MS: i64 = 24 * 60 * 60 * 1_000;
 
 impl Masks {
@@ -54,8 +55,8 @@ impl Masks {
         self.unlist_expired();
     }
 
-    /// Removes the items whose records have all expired. Every replica keeps the watermarks that hide records of an
-    /// item, so all replicas remove the same items.
+    /// Removes the items whose records have all expired. Every replica keeps a watermark for as long as it hides
+    /// records of an item, so all replicas remove the same items.
     pub(crate) fn unlist_expired(&mut self) {
         let is_live = |item: &&Item| !self.hides_block(&item.block, item.entries.start);
         if !self.archived.items.iter().all(|item| is_live(&item)) {

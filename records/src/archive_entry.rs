@@ -14,9 +14,9 @@ const ADD: u8 = 0;
 const REPLACE: u8 = 1;
 const CLEAN: u8 = 2;
 
-/// What a backup has prepared.
+/// The kind of change that a draft makes to the archive's items.
 pub(crate) enum Work {
-    /// The draft has the visible records of these entries, which were local until now.
+    /// The draft adds an item with the visible records of these entries. The records were local until now.
     Add(Range<u64>),
     /// The draft has the visible records of these consecutive items, and replaces them.
     Replace(Vec<ItemRef>),

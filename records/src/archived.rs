@@ -18,7 +18,7 @@ use crate::page::{list, option, put_option, put_range, range};
 #[derive(Clone)]
 pub(crate) struct Item {
     pub(crate) reference: ItemRef,
-    /// The block. Its summary lists no services and only a few intervals.
+    /// The block. To save memory, its summary lists no services and only a few intervals.
     pub(crate) block: Arc<Block>,
     /// The range of log entries that the item covers. If the block has records of earlier entries, they are hidden.
     pub(crate) entries: Range<u64>,
@@ -99,7 +99,7 @@ impl Archived {
     }
 }
 
-/// Describes the records that arrived between these times, for use in messages.
+/// Returns a name, for use in messages, for the records that arrived between these times.
 pub(crate) fn name_of_arrivals(first_ms: i64, last_ms: i64) -> String {
     format!(
         "the arrivals from {} to {}",
@@ -123,7 +123,8 @@ pub(crate) fn put_outline(out: &mut Vec<u8>, file: FileId, summary: &Summary) {
     put_u64(out, summary.longest_id as u64);
 }
 
-/// No block is this large. The bound keeps a malformed size from causing a huge allocation.
+/// The maximum size of a block's file that is accepted when decoding. No real block is this large. The bound keeps a
+/// malformed size from causing a huge allocation.
 const MAX_FILE_BYTES: u64 = 1 << 40;
 
 pub(crate) fn outline(reader: &mut Reader<'_>) -> Option<(FileId, Summary)> {

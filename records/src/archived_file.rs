@@ -1,5 +1,6 @@
 //! Reads a block from the archive. An item holds the block's file in the same chunks that a snapshot would send, so
-//! that the item can share objects with a backup.
+//! that the item can share objects with a backup. The item is a sequence of key-value rows. Offsets *in the item's
+//! values* refer to the concatenation of the rows' values, which is the sequence of the chunks.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -23,8 +23,9 @@ pub(crate) const BLOCK: &[u8; 4] = b"QRGN";
 /// The maximum time between the arrivals of any two records of a block.
 pub(crate) const MAX_ARRIVAL_MS: u64 = 24 * 60 * 60 * 1_000;
 const MINUTE_MS: i64 = 60_000;
-/// The range of block sizes for which the index is sent in small chunks. Larger blocks don't need small chunks: a
-/// lookup reads two frames, and two frames of the usual size are less than a hundredth of such a block.
+/// The range of block sizes for which the index is split into small chunks, so that a lookup in the archive fetches
+/// less. Larger blocks don't need small chunks: a lookup reads two frames, and two frames of the usual size are less
+/// than a hundredth of such a block.
 const SMALL_BLOCK_BYTES: Range<u64> = 64 << 10..16 << 20;
 const MALFORMED_SUMMARY: &str = "its summary is malformed, or its checksum is wrong";
 /// An empty window, for a `Holding` without a known gap.
@@ -75,7 +76,7 @@ impl Holding {
     }
 }
 
-/// Consecutive entries that arrived within one minute.
+/// Consecutive log entries that arrived within the same minute.
 #[derive(Clone, Copy)]
 pub(crate) struct Interval {
     pub(crate) last_index: u64,
@@ -101,7 +102,8 @@ impl Interval {
     }
 }
 
-/// Joins adjacent intervals of the same minute, up to `max_records`. The parts of one entry are always joined.
+/// Merges adjacent intervals of the same minute, as long as the result has at most `max_records` records. The intervals
+/// of parts of the same entry are always merged.
 pub(crate) fn join_intervals(intervals: impl Iterator<Item = Interval>, max_records: usize) -> Vec<Interval> {
     let mut joined: Vec<Interval> = Vec::new();
     for next in intervals {
@@ -164,7 +166,7 @@ impl Summary {
         self.directory_offset..self.directory_offset.saturating_add(self.directory_bytes as u64)
     }
 
-    /// Reads the end of a block's file.
+    /// Reads the summary from the end of a block's file.
     pub(crate) fn load(file: &OpenFile) -> Result<Summary> {
         let end = file.id.bytes.saturating_sub(4);
         let length = Reader::new(&file.read(end, 4)?)
@@ -249,7 +251,7 @@ impl Block {
         }))
     }
 
-    /// Reads the summary of a file.
+    /// Creates a block from a local file, by checking the file's header and reading its summary.
     pub(crate) fn load(file: Arc<Pinned>) -> Result<Arc<Block>> {
         let open = file.open()?;
         file.signal().content(
@@ -328,8 +330,9 @@ pub(crate) struct OpenBlock {
 }
 
 impl OpenBlock {
-    /// Returns the row groups. Their number is checked to equal the number of row groups in the index. If a record has
-    /// two copies, the copy that arrived first is in the earlier row group or row.
+    /// Returns the row groups, which are read from the directory on first use. Fails unless their number equals the
+    /// number of row groups in the index. If a record has two copies, the copy that arrived first is in the earlier row
+    /// group or row.
     pub(crate) fn row_groups(&self) -> Result<&[RowGroup]> {
         if let Some(row_groups) = self.row_groups.get() {
             return Ok(row_groups);

@@ -18,15 +18,15 @@ use crate::table::{NO_REFERENCE, OTHER_REFERENCE, Table};
 use crate::text::{GroupTexts, Texts, encode_by_row, split};
 use crate::values;
 
-/// The approximate size of the numbers of a row.
+/// The approximate number of bytes that the run key, start, duration and ids of a row take.
 const ROW_BYTES: usize = 24;
 /// The approximate memory of a decoded column, not counting its content.
 const COLUMN_BYTES: usize = 256;
 /// In a run of at most this many rows, references are resolved without a hash table.
 const SHORT_RUN: usize = 32;
 
-/// A table whose rows are copied, and the codes that its items have in the builder. The codes let each item be hashed
-/// once, not once per row.
+/// A table from which rows are copied into a builder, together with a cache of the codes that the table's items have in
+/// that builder. With this cache, each item is hashed only once, instead of once per row.
 pub(crate) struct CopySource<'a> {
     rows: Rows<'a>,
     /// Where the items of each property, and then of each attribute, begin in `codes`.
@@ -34,7 +34,7 @@ pub(crate) struct CopySource<'a> {
     codes: Vec<Option<u32>>,
     /// The builder's column for each attribute.
     columns: Vec<Option<u32>>,
-    /// The code of each shape.
+    /// The builder's code for each of the table's shapes. A shape is the list of attribute columns that a row has.
     shapes: Vec<Option<u32>>,
     /// The table's texts, and the builder's code for each template.
     texts: Option<(Texts<'a>, Vec<Option<u32>>)>,
@@ -76,7 +76,7 @@ impl<'a> CopySource<'a> {
     }
 }
 
-/// Encodes a row's shape, which is the list of its columns, into `item`. Leaves `columns` empty.
+/// Encodes a row's shape, which is the list of its attribute columns, into `item`. Leaves `columns` empty.
 fn put_shape<'a>(item: &'a mut Vec<u8>, columns: &mut Vec<u32>) -> &'a [u8] {
     item.clear();
     put_u64(item, columns.len() as u64);
@@ -90,7 +90,7 @@ pub struct TableBuilder {
     pub(crate) signal: &'static Signal,
     numbers: Vec<Numbers>,
     ids: Vec<Vec<u64>>,
-    /// The properties, the shapes and the arrivals.
+    /// The columns of the properties, followed by the column of shapes and the column of arrivals.
     properties: Vec<DictionaryBuilder>,
     templates: DictionaryBuilder,
     variables: Vec<u64>,
@@ -147,7 +147,7 @@ impl TableBuilder {
         self.last_stream = Some(last);
     }
 
-    /// Gives the next row attributes.
+    /// Adds attributes to the next row.
     pub fn push_attributes(&mut self, attributes: &[Attribute]) {
         let mut item = std::mem::take(&mut self.item);
         for attribute in attributes {
@@ -159,7 +159,7 @@ impl TableBuilder {
         self.item = item;
     }
 
-    /// Gives the next row an attribute that is a string.
+    /// Adds an attribute with a string value to the next row.
     pub fn push_text_attribute(&mut self, key: &str, text: &str) {
         let mut item = std::mem::take(&mut self.item);
         let column = self.column_of(key);
@@ -228,7 +228,8 @@ impl TableBuilder {
         let from = &texts.templates.dictionary;
         let code = from.codes[row];
         if texts.templates.has_strings(code) {
-            // Each row group chooses its own strings, so rebuild the original text instead of copying the template.
+            // Each row group decides for itself which field values it stores as strings, so rebuild the original text
+            // instead of copying the template.
             let mut buffer = std::mem::take(&mut self.text);
             self.push_text(texts.get(row, &mut buffer));
             self.text = buffer;
@@ -368,8 +369,11 @@ impl TableBuilder {
         differences
     }
 
-    /// Encodes a column of references to ids. Returns a number for each row, which usually gives the distance to the
-    /// referenced row in the same run. Also returns the bytes of the referenced ids that aren't found in the same run.
+    /// Encodes a column of references to ids, such as the ids of parent spans. Returns two things:
+    ///
+    /// - a number for each row, which gives the distance to the referenced row in the same run, or is `NO_REFERENCE` or
+    ///   `OTHER_REFERENCE`;
+    /// - the bytes of the ids that `OTHER_REFERENCE` stands for, which no other row of the same run has.
     fn references(&self, references: &[u64]) -> (Vec<i64>, Vec<u8>) {
         let mut numbers = Vec::with_capacity(self.rows());
         let mut others = Vec::new();

@@ -18,7 +18,8 @@ use crate::scan::Source;
 use crate::select::{Selection, keep};
 use crate::table::Table;
 
-/// The number of archived blocks that are opened together the first time. Each further batch is four times as large.
+/// The number of archived blocks that are opened together the first time. Each further batch is four times as large, up
+/// to `MAX_BLOCKS_AT_ONCE`.
 const FIRST_ARCHIVED_BLOCKS: usize = 8;
 
 enum Pending {
@@ -47,21 +48,22 @@ pub struct ByTime<'a> {
     /// The mask that the keys in `order` are XORed with. It is all ones when going forward, which reverses the order of
     /// the heap.
     flip: u64,
-    /// A heap of the pending items. Each key is the item's first start within the window, in the direction of the
-    /// iteration, followed by the item's index in `pending`.
+    /// A heap of the pending blocks and sources. Each key has two numbers: the first start time that the iteration can
+    /// meet in the block or source, and its index in `pending`.
     order: BinaryHeap<(u64, u64)>,
     pending: Vec<Option<Pending>>,
     archived_at_once: usize,
 }
 
 impl Reader {
-    /// Iterates over the parts and row groups that may match, by descending latest start.
+    /// Iterates over the parts and row groups that may match, in descending order of the latest start time of their
+    /// records.
     pub fn newest_first(&self, filter: Filter, window: Window) -> ByTime<'_> {
         self.by_time(filter, window, 0..=u64::MAX, false)
     }
 
-    /// Like `newest_first`, but only for the records of the log entries in `entries`. If `is_forward`, it iterates by
-    /// ascending earliest start.
+    /// Like `newest_first`, but only for the records of the log entries in `entries`. If `is_forward` is set, it
+    /// iterates in ascending order of the earliest start time instead.
     pub fn by_time(
         &self,
         filter: Filter,
@@ -128,7 +130,8 @@ impl ByTime<'_> {
         turns.into_iter().rev().map(pending_index).collect()
     }
 
-    /// Finds the row groups of a block. If the block is archived, the next archived blocks are opened along with it.
+    /// Adds the row groups of a block that may match to the pending sources. If the block is archived, the next
+    /// archived blocks are opened along with it.
     fn open(&mut self, block: usize) -> Result<()> {
         let reader = self.reader;
         let mut blocks = vec![block];

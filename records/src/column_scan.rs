@@ -37,9 +37,9 @@ pub type VisitMatches<'a> = dyn FnMut(&Matches<'_>) -> Result<()> + 'a;
 
 /// A scan whose sources have been determined.
 pub struct Scan<'a> {
-    /// The parts and row groups with starts in the window, oldest first.
+    /// The parts and row groups whose range of start times overlaps the window, oldest first.
     pub sources: Vec<Source>,
-    /// The indexes of the sources that may match, by ascending first start.
+    /// The indexes of the sources that may match, in ascending order of their earliest start time.
     matching: Vec<usize>,
     reader: &'a Reader,
     filter: &'a Filter,
@@ -60,8 +60,8 @@ impl Reader {
         })
     }
 
-    /// Returns the parts and row groups with starts in the window, oldest first, and the indexes of those that may
-    /// match.
+    /// Returns the parts and row groups whose range of start times overlaps the window, oldest first, and the indexes
+    /// of those that may match.
     fn sources_in(&self, filter: &Filter, window: Window) -> Result<(Vec<Source>, Vec<usize>)> {
         let scanner = &self.scanner;
         let mut sources = Vec::new();
@@ -99,7 +99,7 @@ impl Reader {
 }
 
 impl Scan<'_> {
-    /// Visits each matching record once. The tables are ordered by their first start.
+    /// Visits each matching record once. The tables are visited in ascending order of their earliest start time.
     pub fn run(&self, visit: &mut VisitMatches<'_>) -> Result<()> {
         self.run_narrowed(&mut |_, _| Ok(size_of_val(&self.sources[..])), visit)
     }
@@ -228,7 +228,8 @@ fn owned(value: ValueRef<'_>) -> Option<Value> {
     }
 }
 
-/// The first value of a field in an item of a property. The outer `None` says that the item is malformed.
+/// Returns the first value of a field in an item of a property. The outer `None` means that the item is malformed, and
+/// the inner `None` that the field has no value.
 #[allow(clippy::option_option)]
 fn first_value(signal: &Signal, property: usize, item: &[u8], field: &Field) -> Option<Option<Value>> {
     let key = &*field.key;

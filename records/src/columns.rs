@@ -8,7 +8,7 @@ use crate::page::{Packer, list, whole};
 
 /// In a row group, a piece of at most this many bytes stays in the list, because a page of its own would be larger.
 const MAX_INLINE_BYTES: usize = 128;
-/// The maximum number of rows in a table. It is far more than fit into the bytes of a part or row group.
+/// The maximum number of rows in a table that is decoded. It is far more than fit into a real part or row group.
 const MAX_ROWS: usize = 1 << 26;
 
 /// The log entry that wrote a record.
@@ -49,8 +49,8 @@ impl Encoded {
         self.list(|_, _| None)
     }
 
-    /// Returns the page with the list of columns, and the pages of the large pieces. `pack` gets the numbers of the
-    /// column and of the piece.
+    /// Returns the page with the list of columns, and the pages of the large pieces. `pack` turns a piece into a page.
+    /// It gets the index of the column and the index of the piece within the column, together with the piece's bytes.
     pub(crate) fn pages(
         &self,
         packer: &mut Packer,

@@ -1,4 +1,4 @@
-//! Joins neighbouring blocks, and erases records that are expired, deleted or archived.
+//! Merges adjacent blocks, which the code calls *joining*, and erases records that are expired, deleted or archived.
 //!
 //! Compaction considers only the watermarks and deletions that are durable. Otherwise the state after a restart, or in
 //! a snapshot, would not correspond to any position of the log.
@@ -29,11 +29,13 @@ struct Step<'a> {
 }
 
 impl Store {
-    /// Does one step of compaction, and returns whether it did something. A step that `stop` ends has no effect.
+    /// Does one step of compaction, and returns whether it changed anything. A step that `stop` interrupts has no
+    /// effect.
     ///
     /// Blocks that have wholly expired are dropped first, and deleted records are erased next. Other expired records
-    /// are erased when they make up half of a block, or all of a tenant's records in it. Records are erased only after
-    /// the entry that hides them is flushed.
+    /// are erased when they make up half of a block, or when all records of a tenant in the block have expired. If
+    /// there is nothing to erase, blocks are joined. Records are erased only after the entry that hides them is
+    /// flushed.
     pub fn compact(&self, stop: &dyn Fn() -> bool) -> Result<bool, StoreError> {
         let _compacting = self.compacting.lock();
         let (manifest, installs) = {
@@ -57,8 +59,8 @@ impl Store {
 
 /// Whether erasing the expired or archived records of a block is worth copying its other records.
 fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
-    // Only one block can have both archived and newer records. Its local copies of the archived records should be
-    // removed at once.
+    // A block with archived records is always rewritten, so that its local copies of them are removed at once. This is
+    // cheap, because only one block can have both archived and newer records.
     if listed.block.extent.index.min < masks.first_local() {
         return true;
     }
@@ -77,8 +79,10 @@ fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
     expired_bytes > 0.0 && 2.0 * expired_bytes >= bytes
 }
 
-/// Returns two counts of blocks from the start of `blocks`: how many fit into one block of at most `max_bytes`, and how
-/// many are worth joining. The second count may be 0.
+/// Returns two counts of blocks from the start of `blocks`:
+///
+/// - how many can be joined into one block, given `max_bytes`, `MAX_JOINED` and `MAX_ARRIVAL_MS`;
+/// - how many are worth joining, which may be 0.
 pub(crate) fn joinable<'a>(
     store: &Store,
     blocks: impl Iterator<Item = &'a Block>,
@@ -130,8 +134,9 @@ impl Step<'_> {
         }
     }
 
-    /// Checks the blocks that a deletion may affect, oldest first, and rewrites the first one with hidden records. The
-    /// blocks that were checked before it are marked as purged. Returns whether the manifest has changed.
+    /// Erases deleted records. Checks the blocks that a deletion may affect, oldest first, and rewrites the first one
+    /// with hidden records. The blocks that were checked before it have none, and are marked as purged so that they
+    /// aren't checked again. Returns whether the manifest has changed.
     fn purge(&self) -> Result<bool> {
         let mut clean = HashSet::new();
         let mut first = None;

@@ -4,8 +4,8 @@ use crate::error::Result;
 use crate::store::{State, Store};
 
 impl Store {
-    /// Returns how many deletions may still hide records that are not erased. Flushes and compaction erase local
-    /// records, and backups erase archived ones.
+    /// Returns the number of deletions whose records may not all have been erased yet. Flushes and compaction erase
+    /// local records, and backups erase archived ones.
     pub fn pending_deletions(&self) -> usize {
         let view = self.view();
         let deletions = view.masks.deletions.iter();
@@ -33,8 +33,8 @@ impl Store {
         indexes.filter(|index| flushed.contains(index)).max()
     }
 
-    /// Records that the log is purged through `through_index`. The manifest forgets the deletions up to that index as
-    /// soon as their records are erased.
+    /// Records that the Raft log is purged through `through_index`. The manifest forgets the deletions up to that index
+    /// as soon as their records are erased.
     pub fn release_deletions(&self, through_index: u64) -> Result<()> {
         let installs = {
             let mut state = self.state.lock();

@@ -84,7 +84,7 @@ impl DictionaryBuilder {
         self.items.len()
     }
 
-    /// Adds a row, and returns by about how many bytes the column grew.
+    /// Adds a row, and returns the approximate number of bytes by which the column grew.
     pub(crate) fn push(&mut self, item: &[u8]) -> usize {
         let known = self.items.ends.len();
         let code = match self.last {

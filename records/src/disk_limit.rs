@@ -1,4 +1,5 @@
-//! Keeps a store within its disk space, at the cost of the tenants that take the most (FUL-3).
+//! Keeps a store within its disk limit, by deleting records of the tenants that use the most space, or by refusing
+//! their writes (FUL-3).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
