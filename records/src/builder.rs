@@ -355,7 +355,8 @@ impl TableBuilder {
     }
 
     /// Returns the start times as differences. The first row of a run is relative to the first row of the previous run.
-    /// Every other row is relative to the row before it. In a row group, no difference is negative.
+    /// Every other row is relative to the row before it. In a row group whose runs are in `Order::Start`, no difference
+    /// is negative.
     fn start_differences(&self) -> Vec<i64> {
         let mut differences = Vec::with_capacity(self.rows());
         let mut first = 0;

@@ -59,8 +59,8 @@ impl Store {
 
 /// Whether erasing the expired or archived records of a block is worth copying its other records.
 fn is_mostly_expired(listed: &Listed, masks: &Masks) -> bool {
-    // A block with archived records is always rewritten, so that its local copies of them are removed at once. This is
-    // cheap, because only one block can have both archived and newer records.
+    // A block with archived records is always rewritten, so that its local copies of them are removed at once. Only one
+    // block can have both archived and newer records.
     if listed.block.extent.index.min < masks.first_local() {
         return true;
     }

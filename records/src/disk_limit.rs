@@ -125,9 +125,11 @@ impl<'a> Sizes<'a> {
         }
     }
 
-    /// Expires the oldest records of whichever tenant is the largest, until `excess_bytes` are gone.
+    /// Returns the watermarks that free at least `excess_bytes`. It repeatedly expires the oldest records of whichever
+    /// tenant is the largest at that point.
     fn expire_largest(mut self, excess_bytes: u64) -> Vec<Command> {
-        // Free at least about a block, because compaction has to copy the other tenants' records of the block.
+        // Free at least about the size of the oldest block, because compaction has to copy the other tenants' records
+        // in that block, which isn't worth it for less.
         let oldest_block_bytes = self.blocks.first().map_or(0, |block| block.bytes());
         let rounding_bytes = self.tenants.len() as u64;
         let mut left_bytes = excess_bytes.max(oldest_block_bytes.saturating_sub(rounding_bytes));

@@ -1,5 +1,5 @@
-//! Prepares the next *draft*, which is a change that a backup makes to the archive. Archived blocks (*items*) that need
-//! a rewrite come first, and then the oldest local blocks.
+//! Prepares the next *draft*, which is a change that a backup makes to the archive. Drafts for archived blocks
+//! (*items*) that need a rewrite come first, followed by drafts for the oldest local blocks.
 //!
 //! A new item has no hidden records, so it doesn't depend on a deletion or watermark that another replica has
 //! forgotten.
@@ -36,7 +36,8 @@ const JOINED_PER_MIN_BYTE: u64 = 8;
 /// The maximum number of intervals that an item keeps in memory. For a block that covers a day, retention is thus
 /// accurate to an hour.
 const MAX_INTERVALS: i128 = 24;
-/// The maximum number of items, and about the maximum number of bytes, that one draft searches for deleted records.
+/// The limits of one draft's search for deleted records: the maximum number of items, and the approximate maximum of
+/// their total size in bytes.
 const MAX_CHECKED: (usize, u64) = (64, 1 << 30);
 /// An item is downloaded in steps of this size.
 const DOWNLOAD_BYTES: u64 = 16 * CHUNK_BYTES as u64;
@@ -72,7 +73,7 @@ pub(crate) fn due_blocks<'a>(
         .iter()
         .filter(|listed| !masks.hides_block(&listed.block, from));
     // A wrong clock can give a block a timestamp in the future. Such a block is still older than the blocks after it,
-    // so don't stop at it, or they would never be archived.
+    // so don't stop at it. Otherwise the later blocks would never be archived.
     let old =
         live.take_while(|listed| last_ms(listed) < before_ms || last_ms(listed) > manifest.progress.now_ms);
     let mut due = Vec::from_iter(old);
@@ -80,8 +81,9 @@ pub(crate) fn due_blocks<'a>(
     due
 }
 
-/// Whether an item has a tenant whose records have all expired, because that tenant has a shorter retention than the
-/// others. Returns false once the common watermark has reached the item, which is then soon removed anyway.
+/// Returns whether an item has a tenant whose records have all expired, because that tenant has a shorter retention
+/// than the others. Returns false if the watermark for all tenants has reached the item, because the item will then
+/// soon be removed anyway.
 fn has_expired_tenant(masks: &Masks, item: &Item) -> bool {
     let mut tenants = item.block.summary.tenants.iter();
     masks.first_index <= item.block.extent.index.min
@@ -97,8 +99,8 @@ impl Store {
         joinable(self, small, min_bytes.saturating_mul(JOINED_PER_MIN_BYTE))
     }
 
-    /// Returns how many of the first items should be rewritten as one, either to join small items or to erase an
-    /// expired tenant. Deletions are not considered.
+    /// Returns how many items from the start of `items` should be rewritten as one item, either to join small items or
+    /// to erase an expired tenant. Deletions are not considered.
     fn items_to_rewrite(&self, masks: &Masks, items: &[Item]) -> usize {
         match self.joinable_in_archive(items.iter().map(|item| &*item.block)) {
             // The next item doesn't fit, so no later item can ever be joined with these. Join them now instead of
@@ -135,7 +137,8 @@ impl Drafter<'_> {
         }
     }
 
-    /// Returns the next draft for the entries from `from` on.
+    /// Returns the next draft for the entries from index `from` on, or `None` if there is nothing to do. Local blocks
+    /// are archived only if `before_ms` is set, and if their records arrived before that time.
     pub(crate) fn next(&self, from: u64, before_ms: Option<i64>) -> Result<Option<Drafted>> {
         let archived = &self.manifest.masks.archived;
         for number in archived.items.partition_point(|item| item.entries.end <= from)..archived.items.len() {
@@ -206,7 +209,8 @@ impl Drafter<'_> {
     }
 
     /// Counts the consecutive items from `first` on that a deletion may affect, but that turn out to have no deleted
-    /// record.
+    /// record. The count stops at `max_items`, at the size in `MAX_CHECKED`, and at an item that has to be rewritten
+    /// anyway.
     fn clean_items(&self, first: usize, max_items: usize) -> Result<usize> {
         let masks = &*self.manifest.masks;
         let mut bytes = 0;
@@ -308,7 +312,7 @@ impl Drafter<'_> {
         Ok((description, digest))
     }
 
-    /// Returns the *outline* of the scanner's only block: the reduced summary that stays in memory once the block is
+    /// Returns the *outline* of the scanner's only block: the reduced summary that stays in memory after the block is
     /// archived.
     fn outline(&self, scanner: &Scanner, block: &Block) -> Result<Summary> {
         let mut times: BTreeMap<Text, Times> = BTreeMap::new();
@@ -345,7 +349,8 @@ impl Drafter<'_> {
         })
     }
 
-    /// The digest of this replica's own records of the entries of a draft.
+    /// Computes the digest of this replica's own records from the log entries that a draft covers, so that it can be
+    /// compared with the draft's digest.
     pub(crate) fn digest(&self, entries: &Range<u64>, description: &Description) -> Result<Digest> {
         let view = View::durable(self.manifest.clone()).without_archive();
         self.digest_of(&self.store.scanner_of(view), entries, description)
@@ -375,7 +380,7 @@ fn drafted(items: &[Item], work: impl FnOnce(Vec<ItemRef>) -> Work, block: Optio
 }
 
 /// Returns a hash of the watermarks and deletions that may have hidden records of a draft since the backup's `Open`
-/// entry. All replicas keep these watermarks and deletions, whichever records they have already erased.
+/// entry. All replicas keep these watermarks and deletions, regardless of which records they have already erased.
 fn basis(masks: &Masks, entries: &Range<u64>, description: &Description) -> u64 {
     let opened_at = masks.archived.opening.map_or(u64::MAX, |opening| opening.index);
     let mut numbers = vec![

@@ -47,7 +47,7 @@ const COMPARISONS: [Comparison; 6] = [
 const NOT: u8 = 11;
 const CONTAINS: u8 = 12;
 const CONTAINS_IGNORING_CASE: u8 = 13;
-/// A filter that is nested deeper makes its entry malformed.
+/// The maximum nesting depth of a filter. An entry with a deeper filter is malformed.
 const MAX_FILTER_DEPTH: usize = 128;
 
 /// The position of an entry in the log.
@@ -59,15 +59,15 @@ pub struct Position {
     pub index: u64,
 }
 
-/// Records how far the leader has processed the records, for example by computing metrics from them. The store keeps
-/// only the furthest checkpoint.
+/// Records how far the leader has processed the records, for example by computing metrics from them. The leader does
+/// that in *steps*, each of which covers a range of entries. The store keeps only the furthest checkpoint.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The index of the last entry that is processed.
     pub index: u64,
     /// The time of the last finished step.
     pub time_ms: i64,
-    /// The index and time of a step that has begun.
+    /// The index and time of a step that has begun but not finished.
     pub pending: Option<(u64, i64)>,
     /// More state of the latest step. Only present from format level 7 on.
     pub extension: Option<Extension>,
@@ -100,7 +100,7 @@ impl Checkpoint {
 pub enum Command {
     /// Stores parts that [`encode_part`](crate::encode_part) has made.
     Write(Vec<Bytes>),
-    /// Hides the records of earlier entries up to an index.
+    /// Hides the records of all earlier entries up to and including `through_index`.
     Watermark {
         /// The tenant whose records are hidden, or `None` for all tenants.
         tenant: Option<String>,

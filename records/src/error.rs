@@ -1,4 +1,4 @@
-//! Why the store fails.
+//! The errors of the store.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! What is known about a part, a row group or a block without reading it.
+//! The bounds of the records in a part, a row group or a block, which are known without reading the records.
 
 use std::collections::BTreeMap;
 
@@ -64,7 +64,7 @@ impl Bounds<u64> {
     }
 }
 
-/// The bounds of some records.
+/// The number of some records, and the bounds of their starts, durations and arrivals.
 #[derive(Debug, Clone, Copy)]
 pub struct Extent {
     pub(crate) records: u64,

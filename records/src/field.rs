@@ -1,4 +1,5 @@
-//! The fields of records that filters, the index and scans refer to. Their numbers are a part of the formats.
+//! The fields of records that filters, the index and scans refer to. Their numbers are part of the disk and wire
+//! formats.
 
 use quorate_attribute::{Text, ValueRef};
 
@@ -10,14 +11,15 @@ pub const DURATION: u8 = 5;
 pub const SCOPE_NAME: u8 = 9;
 /// The version of the instrumentation scope.
 pub const SCOPE_VERSION: u8 = 10;
-/// An attribute of the resource. From this number on, fields are attributes, and have a key.
+/// An attribute of the resource. All fields with this number or a higher one are attributes, and have a key.
 pub const RESOURCE_ATTRIBUTE: u8 = 32;
 /// An attribute of the instrumentation scope.
 pub const SCOPE_ATTRIBUTE: u8 = 33;
 /// An attribute of the record itself.
 pub const ATTRIBUTE: u8 = 34;
 
-/// The first property of every record: its resource and instrumentation scope.
+/// The index of the first property of every record, its stream. A stream consists of the resource and the
+/// instrumentation scope.
 pub const STREAM: usize = 0;
 
 /// The fields that every signal has.
@@ -100,7 +102,7 @@ impl FieldRef<'_> {
     }
 }
 
-/// Takes one value of a field.
+/// A callback that takes one value of a field.
 pub type VisitField<'a> = dyn FnMut(FieldRef<'_>, ValueRef<'_>) + 'a;
 
 /// Formats an id of at most 16 bytes as hexadecimal digits, and passes them to `with`.
@@ -114,7 +116,7 @@ pub fn with_digits<T>(id: &[u8], with: impl FnOnce(ValueRef<'_>) -> T) -> T {
     ))
 }
 
-/// A duration as filters see it.
+/// Converts a duration to the value that filters compare.
 pub(crate) fn duration_value(duration_ns: u64) -> ValueRef<'static> {
     ValueRef::Int(i64::try_from(duration_ns).unwrap_or(i64::MAX))
 }

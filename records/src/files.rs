@@ -84,7 +84,7 @@ pub(crate) fn create_directory(path: &Path) -> Result<()> {
     }
 }
 
-/// Returns the paths in a directory, or none if the directory is missing.
+/// Returns the paths in a directory, or an empty list if the directory is missing.
 pub(crate) fn paths_in(path: &Path) -> Result<Vec<PathBuf>> {
     let paths = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     match paths {
@@ -160,7 +160,7 @@ struct Uses {
     /// The number of [`Pinned`] handles of each file. A file can have several, because the same content can be written
     /// or installed twice.
     pins: HashMap<u128, usize>,
-    /// The files that the manifest on disk may name.
+    /// The hashes of the files that the manifest on disk may refer to. These files must not be removed.
     named: HashSet<u128>,
     /// Whether the store is closed. If so, the directory may belong to another store by now.
     is_closed: bool,
@@ -250,7 +250,7 @@ impl Directory {
         })
     }
 
-    /// Syncs a file and gives it its name.
+    /// Syncs a file, renames it to the hash of its content, and pins it.
     pub(crate) fn finish(self: &Arc<Self>, mut file: NewFile) -> Result<Arc<Pinned>> {
         if !mutant!("span_block_not_synced") {
             file.sync()?;
@@ -316,7 +316,7 @@ impl Drop for NewFile {
     }
 }
 
-/// A handle to a file, which is kept as long as a handle exists or a manifest names it. The handle holds no file
+/// A handle to a file. The file is kept as long as a handle exists or a manifest refers to it. The handle holds no file
 /// descriptor.
 pub(crate) struct Pinned {
     directory: Arc<Directory>,
@@ -368,7 +368,7 @@ enum Content {
 
 pub(crate) struct OpenFile {
     content: Content,
-    /// The directory that records damage, or `None` if the file is not part of an open store.
+    /// The `Directory` in which damage of this file is recorded, or `None` if the file is not part of an open store.
     directory: Option<Arc<Directory>>,
     pub(crate) id: FileId,
 }

@@ -1,5 +1,5 @@
-//! The fingerprints of recent parts, by which the state machine recognizes duplicates. They are numbered in the order
-//! of their arrival, so that a flush writes only the new ones.
+//! The fingerprints of recent parts, by which the state machine recognizes duplicates. The fingerprints are numbered in
+//! the order of their arrival, so that a flush can write only the new ones.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::BuildHasher;
@@ -16,7 +16,7 @@ use crate::page::{list, seal, whole};
 use crate::signal::Signal;
 
 const FINGERPRINTS: &[u8; 4] = b"QRFP";
-/// How long a part is remembered, in the time of the log.
+/// How long the fingerprint of a part is remembered, measured by the timestamps of the log's entries.
 const REMEMBERED_MS: i64 = 60 * 60 * 1_000;
 /// A flush joins files of fingerprints only if the result has at most this many fingerprints.
 const MAX_JOINED: u64 = 65_536;
@@ -29,7 +29,8 @@ pub(crate) type Stamped = ([u8; 16], i64);
 pub(crate) struct Validity {
     /// The numbers of the fingerprints that are remembered.
     pub(crate) numbers: Range<u64>,
-    /// Maps the hash of a tenant to the number of the first fingerprint after that tenant's last deletion.
+    /// Maps the hash of a tenant to the number of the first fingerprint after that tenant's last deletion. The tenant's
+    /// fingerprints with lower numbers are invalid.
     pub(crate) cleared_before: BTreeMap<u64, u64>,
 }
 
@@ -100,7 +101,7 @@ impl Fingerprints {
         self.numbers.insert_unique(hash(&end), end, hash);
     }
 
-    /// Forgets the fingerprints that are too old, and the oldest ones beyond `max`.
+    /// Forgets the fingerprints that are too old, and then the oldest ones until at most `max` remain.
     pub(crate) fn expire(&mut self, now_ms: i64, max: usize) {
         while let Some((fingerprint, time_ms)) = self.queue.front()
             && (self.queue.len() > max || now_ms.saturating_sub(*time_ms).saturating_abs() > REMEMBERED_MS)
@@ -127,9 +128,11 @@ impl Fingerprints {
         cleared_before.retain(|_, before| *before > numbers.start);
     }
 
-    /// Removes expired segments from the list, and returns the fingerprints that the remaining ones lack, for a new
-    /// segment. Trailing segments that are no larger than the new one are merged into it, up to `MAX_JOINED`
-    /// fingerprints. So there are few files, and a fingerprint is seldom written again.
+    /// Removes expired segments from `segments`, and returns the fingerprints that the remaining segments lack. The
+    /// caller writes these as a new segment.
+    ///
+    /// Trailing segments that are no larger than the new one are removed too, and their fingerprints are included in
+    /// the result, up to `MAX_JOINED` fingerprints. So there are few files, and a fingerprint is seldom written again.
     pub(crate) fn unsaved(&self, segments: &mut Vec<Segment>) -> Vec<Stamped> {
         let Range { start, end } = self.validity.numbers;
         segments.retain(|segment| segment.numbers.end > start);

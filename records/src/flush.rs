@@ -1,4 +1,4 @@
-//! Makes the head durable.
+//! Flushes the head, which holds the records that are only in memory, to blocks on disk.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -22,7 +22,8 @@ use crate::table::Table;
 use crate::text::{self, Texts};
 use crate::values::walk_attribute;
 
-/// On average, a bucket has between this many pairs and twice as many.
+/// The average bucket has at least this many pairs, and fewer than twice as many, unless the index is small or has many
+/// duplicates.
 const BUCKET_PAIRS: u64 = 512;
 /// The size of a pointer to a bucket: an offset, a length and a checksum.
 const POINTER_BYTES: usize = 8 + 4 + CHECKSUM_BYTES;
@@ -229,7 +230,8 @@ pub(crate) fn intersect(row_groups: &mut Vec<u32>, others: &[u32]) {
 pub(crate) struct Inherited {
     file: Arc<OpenFile>,
     index: Index,
-    /// For each old row group, the number of the new row group that inherits its keys.
+    /// For each old row group, the number of the new row group that inherits its keys, or `None` if its keys are
+    /// dropped.
     pub(crate) new_row_groups: Vec<Option<u32>>,
     next_bucket: u32,
     pairs: VecDeque<Pair>,

@@ -58,7 +58,7 @@ impl Store {
     pub fn staged(&self) -> (u64, Vec<u8>) {
         let mut bytes = 0;
         let mut description = Vec::new();
-        // Errors can be ignored, because files that aren't listed are sent again.
+        // Errors can be ignored, because a file that is missing from the description is just sent again.
         for path in paths_in(&self.staged_path()).unwrap_or_default() {
             if let (Some(hash), Ok(metadata)) = (hash_in(&path), path.metadata()) {
                 bytes += metadata.len();
@@ -97,7 +97,7 @@ impl Store {
 }
 
 impl Install {
-    /// Takes the next chunk of a [`Snapshot`](crate::Snapshot). An empty one is ignored.
+    /// Processes the next chunk of a [`Snapshot`](crate::Snapshot). An empty chunk is ignored.
     pub fn write(&mut self, chunk: &[u8]) -> Result<(), StoreError> {
         if chunk.is_empty() {
             return Ok(());
@@ -178,7 +178,7 @@ impl Install {
         let staged = |id: FileId| store.staged_path().join(name_of(id.hash));
         for id in decoded.files().filter(|id| !self.arrived.contains(id)) {
             if let Err(error) = OpenFile::open(&staged(id), id).and_then(OpenFile::verify) {
-                // Remove the file, so that the next attempt sends it.
+                // Remove the damaged file, so that the next attempt sends it again.
                 remove(&staged(id))?;
                 return Err(of_snapshot(error));
             }
