@@ -199,7 +199,7 @@ impl Install {
         let mut state = store.state.lock();
         new.installs = state.installs + 1;
         let old = std::mem::replace(&mut *state, new);
-        // Dropping the old state unlinks files, which must not hold up reads.
+        // Release the lock before dropping the old state, because that unlinks files, which must not hold up reads.
         drop(state);
         drop(old);
         Ok(())

@@ -5,10 +5,10 @@ use crate::store::Store;
 
 impl Scanner {
     /// Returns the index of the last entry of a batch that begins after `after_index` and has about `max_records`
-    /// records. The batch has at least one entry with records. If fewer than `max_records` records have arrived,
-    /// returns the applied index instead.
+    /// records. The batch has at least one entry with records. If fewer than `max_records` records have arrived after
+    /// `after_index`, returns the applied index instead.
     ///
-    /// Flushed entries are counted in steps of about a row group.
+    /// For flushed entries, the end of the batch is only accurate to about a row group.
     pub fn arrivals(&self, after_index: u64, max_records: usize) -> u64 {
         let intervals = self.view.intervals();
         let mut records = 0;
@@ -35,10 +35,11 @@ impl Store {
     }
 
     /// Returns an index, at most `through_index`, up to which all records arrived more than `wait_ms` before a
-    /// reference time.
+    /// reference time. Returns 0 if there are no such records.
     ///
-    /// The reference time is that of the last arrival at or before `through_index`. If no entry after `through_index`
-    /// has records, it is `now_ms` instead. Flushed entries are considered in steps of up to a minute.
+    /// The reference time is that of the last arrival at or before `through_index`, or `now_ms` if that is earlier. It
+    /// is also `now_ms` if no entry after `through_index` has records. For flushed entries, the result is only accurate
+    /// to a minute.
     pub fn waited_through(&self, through_index: u64, now_ms: i64, wait_ms: i64) -> u64 {
         let view = self.view();
         let log_ms = self.now_ms();

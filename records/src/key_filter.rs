@@ -1,4 +1,4 @@
-//! A Bloom filter of the index keys of a part, so that a search unpacks few parts of the head.
+//! A Bloom filter of the index keys of a part. It lets a search skip most parts of the head without unpacking them.
 
 use crate::keys::{HASH_BITS, Lookup};
 

@@ -7,14 +7,15 @@ use crate::field::FieldRef;
 
 pub(crate) const HASH_BITS: u32 = 24;
 
-/// A condition on index keys. A test can pass in a row group only if the row group's keys satisfy the condition.
+/// A condition on index keys. A row group can have records that pass a filter only if the row group's keys satisfy the
+/// filter's lookup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Lookup {
     /// The row group has this key.
     Key(u32),
     /// All of these hold. The empty list rules out no row group.
     All(Vec<Lookup>),
-    /// One of these holds.
+    /// At least one of these holds.
     Any(Vec<Lookup>),
     /// The inner lookup holds, and some text has an id of at least this many bytes. The length is checked only for
     /// archived blocks, because only they record the length of their longest id.
@@ -48,8 +49,8 @@ impl FieldKeys {
         short(xxh3_64_with_seed(text, self.0))
     }
 
-    /// Returns the key of a value, or `None` for a value that equals nothing. Equal values must have the same key, so
-    /// integers are hashed as floats.
+    /// Returns the key of a value, or `None` for `ValueRef::Other`, which never compares equal to anything. Equal
+    /// values must have the same key, so integers are hashed as floats.
     #[inline]
     pub fn value(self, value: ValueRef<'_>) -> Option<u32> {
         // Adding 0.0 turns -0 into 0, so that both get the same key.
@@ -81,8 +82,8 @@ impl FieldKeys {
     }
 }
 
-/// Returns the keys of a run. There are two, because a run is looked up in all blocks, and one key would give too many
-/// false positives.
+/// Returns the index keys of a run. There are two, because a run is looked up in all blocks, and one key would give too
+/// many false positives.
 pub(crate) fn run_keys(run_key: u128) -> [u32; 2] {
     [0, 1].map(|seed| short(xxh3_64_with_seed(&run_key.to_be_bytes(), seed)))
 }

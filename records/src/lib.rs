@@ -1,10 +1,12 @@
-//! The columnar store of records: the state machine of one replica. It is deterministic and synchronous, and has no clock.
-//! A [`Signal`] declares what its records are.
+//! The columnar store of records: the state machine of one replica. It is deterministic and synchronous, and has no
+//! clock. A [`Signal`] declares what its records are.
 //!
-//! A write is a list of *parts*. Apply keeps them in the *head*, in memory. A flush sorts the head into *runs* and writes a
-//! *block*: an immutable file of *row groups*, with an index that names the row groups in which a value may occur. Parts and
-//! row groups are both tables of columns. The *manifest* names the files that make up the durable state.
-//! Backups move the oldest blocks to the archive, where reads find them as *items*.
+//! - A write is a list of *parts*. Applying it adds the parts to the *head*, in memory.
+//! - A flush sorts the head into *runs* and writes a *block*. A block is an immutable file of *row groups*, with an
+//!   index that names the row groups in which a value may occur. Parts and row groups are both *tables* of columns.
+//! - The *manifest* names the files that make up the durable state.
+//! - Backups move the oldest blocks to the archive. An archived block is called an *item*.
+//!
 //! `docs/reference/formats.md` specifies all formats.
 
 mod alternatives;

@@ -1,7 +1,7 @@
 //! Lists the distinct keys and values of records.
 //!
-//! Each listing reads the newest row groups first. It also returns whether it ended early, because there are more than
-//! `limit` results or because the reader's `stop` said so.
+//! Each listing reads the newest row groups first. It also returns whether it ended early, either because there are
+//! more than `limit` results or because the reader had to stop.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ use crate::select::{distinct, selected, visit_values};
 use crate::table::Table;
 use crate::values::put_last_value;
 
-/// Distinct results, in the order of their keys.
+/// A set of distinct results. Each result has a byte string as its key, which identifies it and determines the order.
 pub struct Listing<T> {
     results: BTreeMap<Vec<u8>, T>,
     limit: usize,
@@ -201,8 +201,8 @@ impl Reader {
         found.is_partial
     }
 
-    /// Lists the services from the summaries. Records are read only if the window or a mask may exclude all records of
-    /// a service, or if a part or block has too many services to list them.
+    /// Lists the services from the summaries of parts and blocks. Records are read only if the window or a mask may
+    /// exclude all records of a service, or if a summary lists no services because there are too many.
     fn services(&self, window: Window, limit: usize) -> Result<(Vec<Value>, bool)> {
         let scanner = &self.scanner;
         let tenant = &*self.tenant;

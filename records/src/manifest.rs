@@ -30,7 +30,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// The first entry that is not applied.
+    /// Returns the index of the first entry that is not applied.
     pub(crate) fn next_index(&self) -> u64 {
         self.position
             .map_or(0, |position| position.index.saturating_add(1))
@@ -140,7 +140,8 @@ impl Manifest {
             segment.file.id.put(out);
             put_range(out, &segment.numbers);
         }
-        // Without an archive, the manifest has the layout of format level 6.
+        // The state of the archive is appended only if the archive is used, so that the manifest otherwise keeps the
+        // layout of format level 6.
         if self.masks.archived.is_used() {
             self.masks.archived.put(out);
         }
@@ -194,7 +195,7 @@ impl Decoded {
             .chain(self.segments.iter().map(|(id, _)| *id))
     }
 
-    /// Reads the summaries of the blocks.
+    /// Builds the manifest, by pinning its files and reading the summaries of its blocks.
     pub(crate) fn load(self, pin: impl Fn(FileId) -> Arc<Pinned>) -> Result<Manifest> {
         let blocks = self
             .blocks

@@ -46,7 +46,7 @@ impl Deletion {
 pub(crate) struct Masks {
     /// The first entry that has not expired.
     pub(crate) first_index: u64,
-    /// The first unexpired entry of each tenant whose own watermark is beyond `first_index`.
+    /// The first unexpired entry of each tenant whose own watermark is beyond `first_index`, keyed by tenant.
     pub(crate) first_index_of: BTreeMap<String, u64>,
     pub(crate) deletions: Vec<Arc<Deletion>>,
     /// The state of the archive. The `Arc` is replaced only when the state changes.
@@ -109,7 +109,8 @@ impl Masks {
         }) || items.iter().any(is_listed) && !mutant!("deletion_forgets_archived_records")
     }
 
-    /// Whether a tenant's watermark may hide records of an item, or of one that a backup is preparing.
+    /// Returns whether a tenant's watermark may hide records of a listed item, or of an item that a backup is
+    /// preparing.
     pub(crate) fn archive_needs_watermark(&self, tenant: &str, first_index: u64) -> bool {
         let Archived { opening, items, .. } = &*self.archived;
         let oldest = items

@@ -9,7 +9,7 @@ use zstd_safe::zstd_sys::ZSTD_EndDirective::{ZSTD_e_end, ZSTD_e_flush};
 use zstd_safe::{CCtx, CParameter, DCtx, InBuffer, OutBuffer, ResetDirective, SafeResult};
 
 pub(crate) const CHECKSUM_BYTES: usize = 4;
-/// The size of a header: four letters, the version and the signal.
+/// The size of a header: four letters that name the format, the version and the signal's id.
 pub(crate) const HEADER_BYTES: usize = 6;
 /// The size of the chunks in which files are verified and sent.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
@@ -136,8 +136,8 @@ pub fn rest<'a>(reader: &mut Reader<'a>) -> &'a [u8] {
     reader.take(reader.remaining()).unwrap_or_default()
 }
 
-/// Reads a count, followed by that many items. No memory is reserved for the count, and each item takes at least a
-/// byte, so a corrupt count just fails at the end of the input.
+/// Reads a count, followed by that many items. A corrupt count is harmless: no memory is preallocated from it, and each
+/// item takes at least a byte, so the read just fails at the end of the input.
 pub fn list<'a, T, C: FromIterator<T>>(
     reader: &mut Reader<'a>,
     mut item: impl FnMut(&mut Reader<'a>) -> Option<T>,

@@ -23,7 +23,7 @@ use crate::values::walk_attribute;
 
 const MESSAGE: &[u8; 4] = b"QRSP";
 const PART: &[u8; 4] = b"QRPT";
-/// An upper bound on snappy's compression ratio.
+/// An upper bound on snappy's compression ratio. A table that claims a larger unpacked size is rejected as malformed.
 const MAX_RATIO: usize = 32;
 /// The key filter of a part takes at most the part's packed size divided by this number.
 const PACKED_PER_KEY_BYTE: usize = 3;
@@ -100,9 +100,9 @@ pub struct Part {
     pub(crate) services: Services,
     /// The `short_key` of each run, sorted.
     pub(crate) short_keys: Box<[u32]>,
-    /// A Bloom filter of the part's index keys. Only parts with texts get a filter, because searching texts takes much
-    /// longer than unpacking them. The filter is built by the first search, since most parts are flushed without ever
-    /// being searched.
+    /// A Bloom filter of the part's index keys. Only parts with texts get a filter, because only for them does a search
+    /// take much longer than unpacking the part. The filter is built by the first search, since most parts are flushed
+    /// without ever being searched.
     keys: OnceLock<KeyFilter>,
     /// The approximate memory that a flush needs for the part, besides [`Part::memory_bytes`].
     pub(crate) decoded_bytes: u64,

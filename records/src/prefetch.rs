@@ -29,7 +29,7 @@ struct Known {
     longest_id: usize,
 }
 
-/// What the known keys say about a lookup.
+/// The result of evaluating a lookup with the keys that are known so far.
 enum Outcome {
     Undecided,
     Every,
@@ -61,8 +61,9 @@ fn evaluate(lookup: &Lookup, known: &Known, wanted: &mut Vec<u32>) -> Outcome {
                 let before = wanted.len();
                 match evaluate(lookup, known, wanted) {
                     Outcome::Every => {}
-                    // Ask for few keys at a time, because each costs a frame and the first often rules out the block.
-                    // The more keys the block turns out to have, the more are requested at once.
+                    // Ask for few keys at a time, because each key costs the download of a frame, and the first key
+                    // often rules out the block. The more of the keys are found in the block, the more are requested at
+                    // once.
                     Outcome::Undecided if undecided >= (2 * passed).max(1) => wanted.truncate(before),
                     Outcome::Undecided => undecided += 1,
                     Outcome::Only(row_groups) => {
@@ -161,7 +162,7 @@ impl Scanner {
                     }
                     Outcome::Only(row_groups) => Some(row_groups),
                 };
-                // After sorting, neighbouring keys are often in the same frame.
+                // Sort the keys, so that consecutive lookups often read the same frame.
                 keys.sort_unstable();
                 keys.dedup();
                 wanted.extend(keys.into_iter().map(|key| (position, key)));
@@ -215,8 +216,9 @@ impl Scanner {
         self.unrequested(source).is_some()
     }
 
-    /// Prefetches from `upcoming`, the sources that will be read next, in order. If the first is in the archive, it is
-    /// requested together with some of the others.
+    /// Prefetches sources from the archive. `upcoming` lists the sources in the order in which they will be read. If
+    /// the first is archived and wasn't requested yet, it is requested together with some of the others. Otherwise
+    /// nothing is done.
     pub fn read_ahead<'a>(&self, upcoming: impl IntoIterator<Item = &'a Source>) -> Result<()> {
         let mut upcoming = upcoming.into_iter();
         let Some(first) = upcoming.next().and_then(|first| self.unrequested(first)) else {

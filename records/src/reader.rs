@@ -17,9 +17,9 @@ use crate::scan::{Scanner, Source};
 
 /// Reading the run keys of a row group costs about as much as this many lookups in an index.
 const LOOKUPS_PER_ROW_GROUP: usize = 8;
-/// The budget, in index lookups, for searching blocks outside of the requested times, nearest first. The budget is
-/// large enough for a read of a few runs to find all their records, however long the runs last. Having a budget keeps
-/// reads from slowing down as the store grows.
+/// The budget, in index lookups, for searching local blocks outside of the requested times, nearest first. The budget
+/// is large enough for a read of a few runs to find all their records, however long the runs last. Having a budget
+/// keeps reads from slowing down as the store grows.
 const MAX_FAR_LOOKUPS: usize = 4_096;
 /// Opening a block costs about as much as this many lookups.
 const LOOKUPS_PER_BLOCK: usize = 8;
@@ -88,7 +88,7 @@ impl Reader {
         self.has_skipped_archive.load(Relaxed)
     }
 
-    /// Returns a function that says whether the read has to stop. Once that function has returned true, it keeps
+    /// Returns a function that says whether the read has to stop. After that function has returned true, it keeps
     /// returning true.
     pub fn stop(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         self.stop.clone()
@@ -100,7 +100,8 @@ impl Reader {
         self.callers_bytes.store(bytes, Relaxed);
     }
 
-    /// Whether the read has to end, given that it holds `bytes` of memory in addition to its cached tables.
+    /// Returns whether the read has to end, because it was stopped or because its memory can't be reserved. `bytes` is
+    /// the memory that it holds in addition to its cached tables and the amount from `note_held`.
     pub fn must_stop(&self, bytes: usize) -> bool {
         let bytes = bytes + self.callers_bytes.load(Relaxed);
         (self.stop)() || !(self.reserve)((bytes + self.scanner.cached_bytes()) as u64)
@@ -150,7 +151,7 @@ impl Reader {
         Ok(sources)
     }
 
-    /// All parts and local row groups that may have a run, oldest first.
+    /// Returns all parts and local row groups that may have records with the run key `key`, oldest first.
     pub fn local_sources_of_run(&self, key: u128) -> Result<Vec<Source>> {
         let scanner = &self.scanner;
         let lookup = lookup_of_run(key);

@@ -68,7 +68,8 @@ impl Store {
 
     /// Returns the salt for a [part](crate::encode_part) of restored records. It changes whenever the tenant's
     /// watermark advances, because a watermark doesn't clear the fingerprints. Without the salt, records that were
-    /// restored and expired within the last hour would be dropped as duplicates when they are restored again.
+    /// restored within the last hour and have expired since would be dropped as duplicates when they are restored
+    /// again.
     pub fn restore_salt(&self, tenant: &str) -> u64 {
         self.state.lock().masks.first_visible(tenant)
     }

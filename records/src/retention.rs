@@ -16,7 +16,7 @@ impl Store {
         let index = view
             .intervals()
             // A wrong clock can give an interval a timestamp in the future. Such an interval is still older than the
-            // intervals after it, so don't stop at it, or they would not expire.
+            // intervals after it, so don't stop at it. Otherwise the later intervals would not expire.
             .take_while(|interval| interval.last_ms < before_ms || interval.last_ms > now_ms)
             .filter(|interval| interval.last_ms < before_ms)
             .last()?

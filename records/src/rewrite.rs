@@ -15,9 +15,10 @@ use crate::store::Store;
 use crate::table::Table;
 use crate::writer::{BlockWriter, sorted_rows};
 
-/// The maximum number of index pairs that a rewrite recomputes. This many pairs take 32 MiB. Until the limit is
-/// reached, the keys of a row group that loses records are recomputed. Later row groups inherit their old keys,
-/// including those of the erased records. Such a key is only a hash of 24 bits.
+/// The maximum number of index pairs that a rewrite recomputes. This many pairs take 32 MiB.
+///
+/// Until the limit is reached, the keys of a row group that loses records are recomputed. Later row groups inherit
+/// their old keys, including those of the erased records. That is acceptable, because a key is only a hash of 24 bits.
 const MAX_NEW_PAIRS: usize = 4 << 20;
 
 /// A block that is being rewritten.
@@ -105,8 +106,8 @@ impl Rewriter<'_> {
         Ok((table, selection))
     }
 
-    /// Writes one block with the visible records of consecutive blocks, if they have any. The file is removed when the
-    /// block is dropped, unless a manifest names it.
+    /// Writes one block with the visible records of consecutive blocks. Returns `None` if they have no visible records.
+    /// The file is removed when the block is dropped, unless a manifest names it.
     pub(crate) fn write(&self, inputs: &[Input]) -> Result<Option<Arc<Block>>> {
         let options = &self.store.options;
         let mut tenants: BTreeMap<&Text, Vec<Member<'_>>> = BTreeMap::new();

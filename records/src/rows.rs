@@ -17,7 +17,7 @@ use crate::table::Table;
 use crate::text::Texts;
 use crate::values;
 
-/// Memory for this many attributes of each row is reserved at once.
+/// Memory is preallocated for at most this many attributes per row.
 const USUAL_ATTRIBUTES: usize = 12;
 /// These four constants are the approximate memory of a column, a row, a value and an item while a table is decoded and
 /// copied. A value is counted once per row, and an item once per distinct value.
@@ -55,7 +55,8 @@ pub struct Rows<'a> {
     pub properties: Vec<&'a Dictionary>,
     /// The key and the items of each attribute.
     pub(crate) attributes: Vec<(&'a str, &'a Dictionary)>,
-    /// The attribute and the code of all values, row by row.
+    /// The attribute values of all rows, row by row. Each *cell* is an index into `attributes` and the code of the
+    /// value.
     cells: Vec<(u32, u32)>,
     /// The offset in `cells` at which each row begins, followed by the end of the last row.
     cell_starts: Vec<usize>,
@@ -84,7 +85,7 @@ impl<'a> Rows<'a> {
                 .iter()
                 .filter_map(|attribute| indexes[*attribute as usize])
         };
-        // How many values each attribute has in these rows.
+        // Counts how many values each attribute has in the rows with the given shape codes.
         let count_values = |rows: &[u32]| {
             let mut uses = vec![0; shapes.len()];
             let mut counts = vec![0usize; attributes.len()];
@@ -155,7 +156,7 @@ impl<'a> Rows<'a> {
         }
     }
 
-    /// The attribute and the code of each value of a row.
+    /// Returns the cells of a row. A cell is the index of an attribute and the code of its value.
     pub fn cells(&self, row: usize) -> &[(u32, u32)] {
         let at = row - self.first_row;
         &self.cells[self.cell_starts[at]..self.cell_starts[at + 1]]
@@ -217,7 +218,7 @@ impl<'a> Rows<'a> {
     }
 }
 
-/// The decoded items of a dictionary.
+/// A cache of the decoded items of a dictionary.
 pub struct Decoded<T>(Vec<Option<T>>);
 
 impl<T> Default for Decoded<T> {

@@ -31,7 +31,8 @@ const CACHED_BLOCKS: usize = 24;
 /// The maximum number of parts and row groups that a read caches, together with their decoded columns.
 const CACHED_TABLES: usize = 8;
 
-/// The approximate factor by which a table grows in memory, because codes and numbers are wider once they are decoded.
+/// The approximate factor by which a table grows in memory when it is decoded, because decoded codes and numbers are
+/// wider.
 const DECODED_PER_PLAIN_BYTE: usize = 3;
 
 /// The state of a replica at one position of the log. A view pins its files.
@@ -56,7 +57,7 @@ pub(crate) struct Viewed<'a> {
 }
 
 impl View {
-    /// The state that survives a restart.
+    /// Returns a view of the state that survives a restart.
     pub(crate) fn durable(manifest: Arc<Manifest>) -> View {
         View {
             position: manifest.progress.position,
