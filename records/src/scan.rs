@@ -127,7 +127,7 @@ impl View {
         flushed.chain(self.parts().map(|part| (&*part.tenant, &part.extent)))
     }
 
-    /// The intervals of the blocks, and one for each part, in the order of their entries.
+    /// Returns the intervals of the blocks, followed by one interval for each part, in the order of their entries.
     pub(crate) fn intervals(&self) -> impl Iterator<Item = Interval> {
         let flushed = self.blocks().flat_map(|viewed| {
             let intervals = viewed.block.summary.intervals.iter().copied();
@@ -137,7 +137,7 @@ impl View {
     }
 }
 
-/// Where a table is.
+/// The location of a table: a part in memory, or a row group in a block.
 #[derive(Clone)]
 pub enum Source {
     /// A part in the head.
@@ -244,7 +244,8 @@ impl Scanner {
         self.blocks.get(number, CACHED_BLOCKS, open)
     }
 
-    /// Returns the blocks that have unexpired records of a tenant, oldest first.
+    /// Returns the blocks that have unexpired records of a tenant, oldest first. Each comes as its number and the
+    /// tenant's `Holding`.
     pub(crate) fn holdings(&self, tenant: &str) -> impl Iterator<Item = (usize, &Holding)> {
         self.view
             .blocks()
@@ -277,7 +278,7 @@ impl Scanner {
         self.each_source_by_tenant(|_, extent| wanted(extent), visit)
     }
 
-    /// Like `each_source`, but the choice may depend on the tenant.
+    /// Like `each_source`, but `wanted` also gets the tenant.
     pub(crate) fn each_source_by_tenant(
         &self,
         wanted: impl Fn(&str, &Extent) -> bool,
@@ -448,7 +449,8 @@ impl Scanner {
             .of(tenant, extent, viewed.purged_before, viewed.first_index)
     }
 
-    /// The visible rows that are in the window and match. `None` if there is none.
+    /// Returns the table of a source, with a selection of its visible rows that start in the window and match the
+    /// filter. Returns `None` if there is no such row.
     pub(crate) fn select(
         &self,
         source: &Source,

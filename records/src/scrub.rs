@@ -20,20 +20,20 @@ pub struct Scrub {
 }
 
 impl Store {
-    /// Returns the first damage that a reader has found since the store was opened, or since a scrub last found it
+    /// Returns the first damage that was found since the store was opened, or since a scrub last found the store
     /// intact.
     pub fn damage(&self) -> Option<StoreError> {
         self.directory.damage.get()
     }
 
-    /// The manifest and the files that it names.
+    /// Returns the paths of the manifest and of the files that it names.
     pub fn files(&self) -> Vec<PathBuf> {
         let manifest = self.state.lock().manifest.clone();
         let named = manifest.files().map(|file| file.path.clone());
         named.chain([self.directory.manifest_path()]).collect()
     }
 
-    /// Lists what is durable now, for [`Self::scrub_step`].
+    /// Begins a scrub of the files that are durable now. [`Self::scrub_step`] carries it out.
     pub fn begin_scrub(&self) -> Scrub {
         let manifest = self.state.lock().manifest.clone();
         Scrub {
@@ -94,11 +94,13 @@ pub struct Verified {
     pub files: u64,
     /// The total size of those files.
     pub bytes: u64,
-    /// One error if the manifest is damaged or behind the log, and one for each file that is damaged or can't be read.
+    /// The problems: one error if the manifest is damaged or lacks entries that the Raft log has purged, and one for
+    /// each file that is damaged or can't be read.
     pub problems: Vec<StoreError>,
 }
 
-/// Reads all files of a store that isn't open, and changes nothing. A store whose erasure has begun has no files.
+/// Verifies all files of a store that isn't open, and changes nothing. A store whose erasure has begun counts as having
+/// no files.
 ///
 /// `purged` is the position up to which the store's Raft log is purged. Without it, a store that is completely lost
 /// would look like a new one.

@@ -231,7 +231,7 @@ pub(crate) fn visit_values(
     Ok(())
 }
 
-/// Removes the duplicates from `codes`, which must be below `count`.
+/// Removes the duplicates from `codes`. Every code must be less than `count`.
 pub fn distinct(codes: impl Iterator<Item = u32>, count: usize) -> impl Iterator<Item = u32> {
     let mut is_new = vec![true; count];
     codes.filter(move |code| std::mem::take(&mut is_new[*code as usize]))

@@ -12,28 +12,31 @@ use crate::streams::walk_stream;
 
 const VERSION: u8 = 1;
 
-/// A kind of record. Every record has a stream, attributes, a start, a duration and a *run key* of 128 bits. A flush puts the
-/// records with the same run key next to each other, and the index finds them by it. All of this is a part of the formats.
+/// A kind of record. Every record has a stream, attributes, a start, a duration and a *run key* of 128 bits. A flush
+/// puts the records with the same run key next to each other, and the index can look up a run key. Everything that a
+/// signal declares is part of the disk and wire formats.
 pub struct Signal {
     /// The signal's number in the header of every format.
     pub id: u8,
-    /// The name of the records in messages, such as `spans`.
+    /// The name of the records in error messages and other text, such as `spans`.
     pub records: &'static str,
-    /// The names of the signal's *properties* after the [stream](STREAM), which are numbered from 1. A property is a
-    /// column in which each record has one *item* of bytes. Equal items are stored once in a table.
+    /// The names of the signal's *properties*, which are numbered from 1. Property 0 is always the [stream](STREAM). A
+    /// property is a column in which each record has one *item* of bytes. Equal items are stored once in a table.
     pub properties: &'static [&'static str],
     /// The signal's columns of 64-bit ids.
     pub ids: &'static [IdColumn],
     /// Whether each record has a text, in which the index finds any substring.
     pub has_text: bool,
-    /// Whether reads show equal records only once. If so, a deletion clears its tenant's fingerprints, so that the same
-    /// parts can be sent again. If not, the fingerprints are kept. Otherwise, sending a part again would duplicate
-    /// those of its records that were not deleted.
+    /// Whether reads show equal records only once.
+    ///
+    /// - If so, a deletion clears its tenant's fingerprints, so that the same parts can be sent again.
+    /// - If not, a deletion keeps the fingerprints, because a part that is sent again would duplicate those of its
+    ///   records that were not deleted.
     pub hides_copies: bool,
     /// The order of the runs in a block. The records within a run are ordered by their start, and then by their
     /// arrival.
     pub order: Order,
-    /// The number and the `FieldLocation` of each field besides [those of every signal](crate::field).
+    /// The number and the `FieldLocation` of each field, apart from [the fields that every signal has](crate::field).
     pub fields: &'static [(u8, FieldLocation)],
     /// Reads and indexes the items of the signal's properties.
     pub items: &'static dyn Items,
@@ -65,14 +68,15 @@ pub trait Items: Sync {
     /// the item's part.
     fn walk(&self, property: usize, item: &[u8], visit: &mut VisitField<'_>) -> Option<()>;
 
-    /// Returns the first whole value of the attribute with this key in an item. Only properties with attributes need to
-    /// implement this. The outer `None` means that the item is malformed.
+    /// Returns the first value of the attribute with this key in an item. Unlike `walk`, it doesn't split an array into
+    /// its elements. Only properties with attributes need to implement this. The outer `None` means that the item is
+    /// malformed.
     #[allow(clippy::option_option)]
     fn attribute(&self, _property: usize, _item: &[u8], _key: &str) -> Option<Option<Value>> {
         Some(None)
     }
 
-    /// Adds the index keys of a value that [`Items::walk`] has given.
+    /// Adds the index keys of a value that [`Items::walk`] has visited.
     fn put_keys(&self, field: FieldRef<'_>, value: ValueRef<'_>, keys: &mut Vec<u32>) {
         FieldKeys::of(field).put(value, keys);
     }
@@ -142,8 +146,9 @@ impl Signal {
         self.time_column() + 1
     }
 
-    /// Returns the number of the column with the variables of the texts. A column is stored as two pieces. A part has
-    /// the variables in the first piece. A row group has them in the second, and its strings in the first.
+    /// Returns the number of the column with the variables of the texts. Every column is stored as two pieces. In a
+    /// part, the first piece of this column holds the variables. In a row group, the first piece holds the strings, and
+    /// the second the variables.
     pub(crate) fn variable_column(&self) -> usize {
         self.template_column() + 1
     }

@@ -34,7 +34,8 @@ pub(crate) fn hashes_in(description: &[u8]) -> HashSet<u128> {
         .collect()
 }
 
-/// The next chunk of a file. The archive holds blocks as these chunks, and `archived_file.rs` computes where their content is.
+/// Encodes the next chunk of a file. The archive holds blocks as these chunks, and `archived_file.rs` depends on their
+/// layout to find the file's bytes in them.
 pub(crate) fn file_chunk(signal: &Signal, chunks: &mut Chunks) -> Result<Vec<u8>> {
     let mut out = signal.header(CHUNK);
     out.push(FILE);
@@ -50,8 +51,8 @@ pub struct Snapshot {
     pub position: Position,
     /// The membership at that entry; empty if there is none.
     pub membership: Bytes,
-    /// The items of the archive that the snapshot lists, as [`ItemRef::encode_all`] writes them. The snapshot has none
-    /// of their content.
+    /// References to the items of the archive that the snapshot lists, as [`ItemRef::encode_all`] writes them. The
+    /// content of the items is not part of the snapshot.
     pub references: Vec<u8>,
     directory: Arc<Directory>,
     disk_bytes: u64,

@@ -25,8 +25,9 @@ use crate::reader::Reader;
 use crate::scan::{Scanner, View};
 use crate::signal::Signal;
 
-/// Limits the pending deletions, because every read evaluates them all. Once [`Store::pending_deletions`] has reached
-/// this number, the leader refuses deletions of tenants that already have several pending.
+/// The limit on pending deletions, which is needed because every read evaluates them all. When
+/// [`Store::pending_deletions`] has reached this number, the leader refuses new deletions of tenants that already have
+/// several pending.
 ///
 /// The state machine can't enforce the limit, since replicas compact at different times.
 pub const MAX_PENDING_DELETIONS: usize = 100;
@@ -34,7 +35,7 @@ pub const MAX_PENDING_DELETIONS: usize = 100;
 /// The maximum memory in which a flush decodes and sorts a batch of parts. The last part of a batch may exceed it.
 pub const MAX_SORT_BYTES: u64 = 16 << 20;
 
-/// The sizes of a store, and its archive.
+/// The size limits of a store, and its archive.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The maximum number of records in a row group.
@@ -45,7 +46,8 @@ pub struct Options {
     pub max_block_bytes: u64,
     /// Compaction joins at least this many blocks.
     pub min_compacted_blocks: usize,
-    /// The number of parts that are remembered in order to detect duplicates. It must be the same on all replicas.
+    /// The maximum number of parts whose fingerprints are remembered in order to detect duplicates. It must be the same
+    /// on all replicas.
     pub max_fingerprints: usize,
     /// Whether a deletion is remembered, even across restarts, until [`Store::release_deletions`] reports that the Raft
     /// log no longer contains any of the deleted records.
@@ -53,7 +55,7 @@ pub struct Options {
     /// In the archive, blocks below this size are joined with small neighbours, because a lookup makes separate
     /// requests for each block.
     pub min_archived_bytes: u64,
-    /// Where archived blocks are read.
+    /// The archive from which archived blocks are read.
     pub archive: Arc<dyn Archive>,
 }
 
@@ -171,7 +173,8 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the store in a directory, which is created if it is missing. It refuses the files of another signal.
+    /// Opens the store in a directory, which is created if it is missing. Fails if the directory holds the files of
+    /// another signal.
     pub fn open(signal: &'static Signal, dir: &Path, options: Options) -> Result<Arc<Store>, StoreError> {
         let directory = Directory::open(signal, dir)?;
         let manifest = match files::read_manifest(dir)? {
@@ -213,7 +216,7 @@ impl Store {
         self.max_block_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Lowers the memory in which a flush decodes and sorts parts, which is at most [`MAX_SORT_BYTES`]. With less
+    /// Sets the memory in which a flush decodes and sorts parts. The value is capped at [`MAX_SORT_BYTES`]. With less
     /// memory, runs are split more often.
     pub fn set_sort_bytes(&self, bytes: u64) {
         self.sort_bytes
@@ -254,8 +257,8 @@ impl Store {
         let index = position.index;
         let time_ms = match command {
             entry::Decoded::SetBack if !quorate_fault::mutant!("span_time_stays_ahead") => stamp_ms,
-            // Ignore the time of a backup's entry, because backups, unlike writes, don't guard against a clock that is
-            // ahead.
+            // An entry of a backup doesn't advance the time of the log, because backups, unlike writes, don't guard
+            // against a clock that is ahead.
             entry::Decoded::Archive(_) => self.now_ms(),
             _ => stamp_ms.max(self.now_ms()),
         };
@@ -325,7 +328,7 @@ impl Store {
         self.state.lock().progress.position
     }
 
-    /// The last entry whose effect survives a restart, and the membership at it.
+    /// Returns the last entry whose effect survives a restart, and the membership as of that entry.
     pub fn durable(&self) -> (Option<Position>, Option<Bytes>) {
         let progress = self.state.lock().manifest.progress.clone();
         (progress.position, progress.membership)
@@ -336,8 +339,8 @@ impl Store {
         self.state.lock().progress.checkpoint
     }
 
-    /// Returns the time of the log, which is the latest time of any entry applied since the time was last set back,
-    /// or 0.
+    /// Returns the time of the log, or 0 before the first command. It is the latest timestamp of the entries that were
+    /// applied since the time was last set back. Entries that concern the archive don't count.
     pub fn now_ms(&self) -> i64 {
         self.state.lock().progress.now_ms
     }
@@ -410,7 +413,8 @@ impl Store {
         self.scanner_of(self.view())
     }
 
-    /// A reader of a tenant's records as they are now. Its long calls poll `stop`, and fail with [`StoreError::Stopped`].
+    /// Returns a reader of a tenant's records as they are now. Its long-running methods poll `stop`, and fail with
+    /// [`StoreError::Stopped`] if that returns true.
     pub fn reader(&self, tenant: &str, stop: Arc<dyn Fn() -> bool + Send + Sync>) -> Reader {
         Reader::new(self.scanner(), tenant, stop)
     }
@@ -420,7 +424,7 @@ impl Store {
         self.checksum_unless(&|| false)
     }
 
-    /// Like [`Self::checksum`], but it polls `stop`, and fails with [`StoreError::Stopped`].
+    /// Like [`Self::checksum`], but polls `stop`, and fails with [`StoreError::Stopped`] if that returns true.
     pub fn checksum_unless(&self, stop: &dyn Fn() -> bool) -> Result<Checksum, StoreError> {
         let scanner = self.scanner_of(self.view().without_archive());
         let position = scanner.view.position;

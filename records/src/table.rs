@@ -26,7 +26,7 @@ enum Origin {
     /// The table is in memory, with all pieces inline in its list of columns. For a part, this holds the arrival that
     /// all rows share.
     Memory(Option<Arrival>),
-    /// A file, and the offset of the first page of pieces in it.
+    /// The table is in a file. The number is the offset of the table's first page of pieces.
     File(Arc<OpenFile>, u64),
 }
 
@@ -206,7 +206,7 @@ impl Table {
             .expect("the list was checked")
     }
 
-    /// The number of the column of an attribute, if a row has it.
+    /// Returns the number of the attribute with this key, or `None` if no row has it.
     pub fn find_attribute(&self, key: &str) -> Option<usize> {
         self.columns[self.signal.fixed_columns()..]
             .iter()
@@ -218,7 +218,8 @@ impl Table {
         self.dictionary(self.signal.fixed_columns() + attribute)
     }
 
-    /// Returns the rows that have an attribute, in the order of the codes in that attribute's column.
+    /// Returns the rows that have an attribute, in ascending order. The n-th of these rows has the n-th code in the
+    /// attribute's column.
     pub fn rows_with(&self, attribute: usize) -> Result<Vec<usize>> {
         let has: Vec<bool> = self
             .shapes()?

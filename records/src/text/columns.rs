@@ -19,8 +19,11 @@ const PROBED_VALUES: usize = 1_024;
 /// The approximate cost of an entropy code, in bits for each distinct byte value.
 const SYMBOL_BITS: f32 = 5.0;
 
-/// The flags of a column. `ERRORS`: its numbers are the errors of a prediction. `DICTIONARY`: it has a dictionary.
-/// `BACKWARDS`: its codes count back from the newest value.
+/// The flags of a column:
+///
+/// - `ERRORS`: the column stores the errors of a prediction instead of the values.
+/// - `DICTIONARY`: the column has a dictionary.
+/// - `BACKWARDS`: the column's dictionary codes count back from the newest value.
 const ERRORS: u8 = 1;
 const DICTIONARY: u8 = 2;
 const BACKWARDS: u8 = 4;
@@ -28,7 +31,7 @@ const BACKWARDS: u8 = 4;
 /// repeats the previous value. All greater symbols encode a code in the dictionary.
 const NEW: u64 = 0;
 const SAME: u64 = 1;
-/// A flag in the width of a sequence, which says that its numbers are differences.
+/// A flag in the byte that holds the width of a sequence. It says that the sequence's numbers are differences.
 const DIFFERENCES: u8 = 0x10;
 
 /// The transformation that turns a sequence of values into small numbers.
@@ -52,7 +55,7 @@ impl Sequence {
         }
     }
 
-    /// Visits all numbers, in loops that the compiler vectorizes.
+    /// Visits the transformed number of each value. The loops are written so that the compiler vectorizes them.
     #[inline]
     fn each_number(&self, values: &[u64], mut visit: impl FnMut(u64)) {
         if !self.are_differences {
@@ -126,7 +129,8 @@ pub(super) struct ColumnWriter {
 }
 
 impl ColumnWriter {
-    /// Adds a column. Stores the prediction errors in `errors` instead of the values if they take less space.
+    /// Adds a column. If `errors` has the errors of a prediction of the values, and they take less space, they are
+    /// stored instead of the values.
     pub(super) fn put<'a>(&mut self, mut values: &'a [u64], errors: Option<&'a [u64]>) {
         if values.len() < MIN_VALUES {
             return values.iter().for_each(|value| put_u64(&mut self.headers, *value));
@@ -243,7 +247,8 @@ impl<'a> ColumnReader<'a> {
         self.headers.is_empty() && self.planes.is_empty()
     }
 
-    /// Reads a column into `values`, which must be zeroed. Returns whether the numbers are the errors of a prediction.
+    /// Reads a column into `values`, which must be zeroed. Returns whether the numbers are the errors of a prediction,
+    /// or `None` if the column is malformed.
     pub(super) fn read(&mut self, values: &mut [u64]) -> Option<bool> {
         if values.len() < MIN_VALUES {
             for value in values {

@@ -16,8 +16,7 @@ use crate::dictionary::{DictionaryBuilder, Interner};
 
 /// A template is *rare* if at most this many rows have it. Other templates are cheap, and stay as they are.
 const MAX_RARE_USES: usize = 8;
-/// A row group gets strings only if the fraction of its rows that have a rare template is at least 1 divided by this
-/// number.
+/// A row group gets strings only if at least one in this many of its rows has a rare template.
 const MAX_ROWS_PER_RARE_ROW: usize = 32;
 /// About this many rows with rare templates are sampled to find the fields that vary.
 const SAMPLED_ROWS: usize = 256;
@@ -54,8 +53,9 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// Returns the indexes of the slots in a value. Returns `None` if the value should not become a string, because one
-    /// of its slots takes much less space as a variable than as text.
+    /// Returns the indexes of the slots in a field's value, which is given as a byte range of the template. Returns
+    /// `None` if the value should not become a string, because one of its slots takes much less space as a variable
+    /// than as text.
     fn slots_in(&self, value: &Range<usize>) -> Option<Range<usize>> {
         let before = |offset: usize| self.slots.partition_point(|(at, _)| (*at as usize) < offset);
         let indexes = before(value.start)..before(value.end);
@@ -71,9 +71,9 @@ impl<'a> Row<'a> {
     }
 }
 
-/// What a sample of the rows says about their fields.
+/// The choice of fields to extract, which is made from a sample of the rows.
 struct Choice<'a> {
-    /// The number of the dictionary of each field that varies.
+    /// The fields that vary, keyed by name, each with the number of its dictionary.
     fields: HashMap<&'a [u8], usize>,
     /// Values that occur with different variables, such as `/orders/N`. They stay in the templates.
     patterns: HashSet<&'a [u8]>,
@@ -120,7 +120,7 @@ struct Extractor<'a> {
     /// For each use of a string, the index of its variable and the number of its dictionary. The variable holds a code
     /// in that dictionary until `finish` replaces the code by the string's number.
     string_uses: Vec<(usize, usize)>,
-    /// The length of all distinct strings.
+    /// The total length of all distinct strings, in bytes.
     total_bytes: usize,
     template: Vec<u8>,
     string: Vec<u8>,
@@ -203,7 +203,8 @@ impl Extractor<'_> {
     }
 }
 
-/// Extracts the strings of texts that have none yet. Returns `None` if no field varies enough.
+/// Extracts strings from the texts of a row group, which must not have strings yet. Returns `None` if too few rows have
+/// a rare template, or no field varies enough.
 pub(super) fn extract_strings(texts: Texts<'_>) -> Option<Extracted> {
     let codes = &texts.templates.dictionary.codes;
     let uses = texts.templates.uses();
