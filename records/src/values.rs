@@ -100,13 +100,14 @@ pub fn attributes(reader: &mut Reader<'_>, depth: usize) -> Option<Vec<Attribute
     })
 }
 
-/// Reads a number of at most 32 bits.
+/// Reads a varint. Returns `None` if it doesn't fit into 32 bits.
 #[inline]
 pub fn small(reader: &mut Reader<'_>) -> Option<u32> {
     u32::try_from(reader.varint()?).ok()
 }
 
-/// Visits the value in an item of an attribute's column, or its elements. `None` if the item is malformed.
+/// Visits the value in an item of an attribute's column. If the value is a non-empty array, visits its elements
+/// instead. Returns `None` if the item is malformed.
 pub(crate) fn walk_attribute(item: &[u8], mut visit: impl FnMut(ValueRef<'_>)) -> Option<()> {
     whole(item, |reader| elements(reader, &mut visit))
 }

@@ -23,8 +23,8 @@ use crate::text::GroupTexts;
 const FEW_TEMPLATE_BYTES: usize = 256 << 10;
 const FEW_TEMPLATES_LEVEL: i32 = 6;
 
-/// Returns the table and row of each selected record, sorted by run in the given `order`, and within a run by start.
-/// The sort is stable.
+/// Returns the index of the table and the row of each selected record, sorted by run in the given `order`, and within a
+/// run by start. The sort is stable.
 pub(crate) fn sorted_rows(order: Order, tables: &[(Table, Selection)]) -> Result<Vec<(usize, usize)>> {
     let mut rows: Vec<(u128, u64, u32, u32)> = Vec::new();
     for (number, (table, selection)) in tables.iter().enumerate() {
@@ -91,8 +91,8 @@ impl BlockWriter {
         })
     }
 
-    /// Adds a row group of at least one row, and returns its number. If `index` is false, its keys are not computed,
-    /// and it has to inherit them.
+    /// Adds a row group of at least one row, and returns its number. If `index` is false, the row group's index keys
+    /// are not computed, and it has to inherit them from the blocks that are being rewritten.
     pub(crate) fn add(&mut self, tenant: &Text, builder: TableBuilder, index: bool) -> Result<u32> {
         let signal = self.directory.signal;
         let built_bytes = builder.bytes;

@@ -12,8 +12,8 @@ pub(super) fn is_delimiter(byte: &u8) -> bool {
     matches!(byte, 0..=b' ' | b'"' | b'=')
 }
 
-/// Visits the name and the byte range of each value that is not empty. A value is in quotes, or follows `=`. It gets
-/// the last name that precedes it, so the elements of an array share a name.
+/// Visits the name and the byte range of each value that is not empty. A value is in quotes, or follows `=`. The name
+/// of a value is the last name that precedes it, so the elements of an array share a name.
 #[inline]
 pub(super) fn each_value<'a>(template: &'a [u8], mut visit: impl FnMut(&'a [u8], Range<usize>)) {
     let mut name: &[u8] = &[];

@@ -1,4 +1,5 @@
-//! Finds the *ids* in texts without building the whole texts. An id is a sequence of hexadecimal digits and hyphens.
+//! Finds the *ids* in texts without building the whole texts. An id is a sufficiently long sequence of hexadecimal
+//! digits and hyphens.
 
 use std::ops::Range;
 
@@ -8,7 +9,7 @@ use super::variables::Texts;
 
 /// The minimum length of an id.
 pub(super) const MIN_ID_BYTES: usize = 8;
-/// The minimum length of an id without a letter, which excludes fractions of seconds.
+/// The minimum length of an id that has no letter. It is high enough that fractions of seconds don't count as ids.
 const MIN_NUMBER_BYTES: usize = 10;
 
 const IS_ID: [bool; 256] = {
@@ -35,7 +36,8 @@ pub(super) fn has_letter(id: &[u8]) -> bool {
 pub(super) fn each_id(text: &[u8], mut visit: impl FnMut(usize, &[u8])) {
     let mut start = 0;
     while let Some(shortest) = text.get(start..start + MIN_ID_BYTES) {
-        // Searching from the end rules out most offsets with a single check.
+        // Search the shortest possible id from its end for a byte that can't be in an id. No id can start at or before
+        // such a byte, so one check usually rules out several offsets.
         if let Some(other) = shortest.iter().rposition(|byte| !is_id(byte)) {
             start += other + 1;
             continue;

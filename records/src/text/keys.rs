@@ -2,8 +2,8 @@
 //!
 //! * A *gram* is four consecutive ASCII letters, or four bytes of non-ASCII characters. Each gram has a key, unless it
 //!   could be part of a hexadecimal number.
-//! * A *piece* is the six bytes that begin at every eleventh offset of an [id](super::ids). Each piece has a key. Any
-//!   16 consecutive bytes of an id include a whole piece.
+//! * A *piece* is a sequence of six bytes in an [id](super::ids) that begins at the offset 0, 11, 22 and so on. Each
+//!   piece has a key. Any 16 consecutive bytes of an id include a whole piece.
 
 use quorate_attribute::Test;
 use quorate_fault::mutant;
@@ -24,13 +24,13 @@ const MAX_STRING_GRAMS_PER_ROW: usize = 8;
 const MIN_STRING_GRAMS: usize = 4_096;
 const PIECE_BYTES: usize = 6;
 const PIECE_DISTANCE: usize = 11;
-/// The length from which a substring of an id is certain to include a whole piece.
+/// A substring of an id is certain to include a whole piece if it has at least this length.
 const SURE_BYTES: usize = PIECE_BYTES + PIECE_DISTANCE - 1;
 /// Three limits on what one search looks up: the number of grams, the number of pieces for each offset in an id, and
 /// the number of ids.
 const MAX_LOOKED_UP: [usize; 3] = [24, 3, 4];
 
-/// What a key is made of.
+/// The kind of an index key.
 #[derive(Clone, Copy)]
 enum Kind {
     Gram = 1,
@@ -49,13 +49,14 @@ fn key(kind: Kind, content: u64) -> u32 {
     ((mixed ^ mixed >> 32).wrapping_mul(ODD) >> (64 - HASH_BITS)) as u32
 }
 
-/// Whether this letter can be part of a variable, or directly follow a variable in the same word.
+/// Returns whether this letter can be part of a variable, or directly follow a variable in the same word. These are the
+/// hexadecimal letters and `x`.
 #[inline]
 pub(super) const fn may_be_variable(letter: u8) -> bool {
     matches!(letter | 0x20, b'a'..=b'f' | b'x')
 }
 
-/// The kinds of bytes, as bits.
+/// The kinds of bytes, as bit flags. `LITERAL` marks a letter that is never part of a variable.
 const LETTER: u32 = 1;
 const LITERAL: u32 = 2;
 const NOT_ASCII: u32 = 4;
@@ -98,7 +99,8 @@ fn each_window(text: &[u8], mut visit: impl FnMut(u32, bool)) {
     }
 }
 
-/// Returns the keys of the grams of templates and strings, with few duplicates.
+/// Returns the keys of the grams of templates and strings, with few duplicates. If there are more than `MAX_GRAMS`
+/// distinct grams, returns only the key `TooManyGrams`.
 fn gram_keys<'a>(texts: impl Iterator<Item = &'a [u8]>) -> Vec<u32> {
     const RECENT_BITS: u32 = 11;
     let mut recent = [0; 1 << RECENT_BITS];

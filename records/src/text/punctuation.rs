@@ -35,7 +35,7 @@ impl<'a> Punctuation<'a> {
         }
     }
 
-    /// Returns the offset of the next punctuation from `from` on, and moves the cursor past it.
+    /// Returns the offset of the next punctuation at or after the offset `from`, and moves the cursor past it.
     #[inline(always)]
     pub(super) fn next_from(&mut self, from: usize) -> Option<usize> {
         loop {
@@ -66,7 +66,7 @@ impl<'a> Punctuation<'a> {
         Some(())
     }
 
-    /// Returns the offset of the first quote from `from` on that is not escaped.
+    /// Returns the offset of the first unescaped quote at or after the offset `from`.
     #[inline(always)]
     pub(super) fn closing_quote(&mut self, mut from: usize) -> Option<usize> {
         loop {

@@ -13,7 +13,7 @@ use crate::page::Sections;
 pub(crate) struct GroupTexts {
     templates: Templates,
     variables: Variables,
-    /// The encoded strings and variables.
+    /// The encoded strings and the encoded variables, in that order.
     pub(crate) variable_pieces: [Sections; 2],
     /// The memory of the extra variables that refer to strings. A reader has to account for this memory.
     pub(crate) added_bytes: usize,
@@ -39,7 +39,8 @@ impl GroupTexts {
         group
     }
 
-    /// Finds the slots of the templates. Only the strings are encoded so far.
+    /// Builds the texts and finds the slots of their templates. `strings` is already encoded, but the variables aren't
+    /// encoded yet.
     fn unencoded(templates: DictionaryBuilder, variables: Vec<u64>, strings: Sections) -> GroupTexts {
         let decoded = Strings::decode(&strings.bytes).expect("the extraction keeps to the limits");
         let templates = Templates::new(templates.into_dictionary(), decoded);

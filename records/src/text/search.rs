@@ -36,7 +36,7 @@ fn literal_pieces(part: &[u8]) -> Vec<&[u8]> {
     pieces.filter(|piece| !piece.is_empty()).collect()
 }
 
-/// What a template says about the texts that have it.
+/// The result of a test for all texts that have a given template, as far as the template alone decides it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Verdict {
     Fails,

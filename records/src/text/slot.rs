@@ -21,8 +21,8 @@ pub(super) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
     powers
 };
 
-/// For each length, the count of all digit strings that are shorter. Adding this count to a number encodes the number's
-/// length as well, and so preserves its leading zeros.
+/// For each length, the number of non-empty digit strings that are shorter. Adding this to a number encodes the
+/// number's length as well, and so preserves its leading zeros.
 pub(super) const SHORTER: [u64; MAX_DIGITS + 1] = {
     let mut counts = [0; MAX_DIGITS + 1];
     let mut at = 2;
@@ -88,7 +88,7 @@ impl Slot {
         })
     }
 
-    /// Returns the variable that a clock in UTC would have at `time_ns`, or 0 if the slot is not a clock.
+    /// Returns the variable of a clock slot that shows `time_ns` in UTC, or 0 if this slot is not a clock.
     #[inline]
     pub(super) fn predicted(self, time_ns: u64) -> u64 {
         match self {
@@ -177,7 +177,7 @@ fn pair(number: u64) -> [u8; 2] {
 /// Appends the last `digits` decimal digits of a number.
 #[inline]
 fn write_digits(mut number: u64, digits: usize, out: &mut Vec<u8>) {
-    // A copy of a fixed length compiles without a function call.
+    // Extend by a fixed length and then truncate, because a copy of a fixed length compiles without a function call.
     let end = out.len() + digits;
     out.extend_from_slice(&[0; MAX_DIGITS]);
     out.truncate(end);

@@ -9,8 +9,8 @@ use super::slot::{MARKER, MAX_DIGITS, MAX_FRACTION_DIGITS, ONES, POWERS_OF_TEN, 
 /// The minimum length of a hexadecimal word. A shorter word with digits and letters is more likely a number with a
 /// unit.
 const MIN_HEX_DIGITS: usize = 4;
-/// The maximum count of numbers that are extracted from one word. A word with more numbers is most likely random, and
-/// compresses better as a whole.
+/// The maximum count of numbers that are extracted from one word. From a word with more numbers, none is extracted:
+/// such a word is most likely random, and compresses better as a whole.
 const MAX_NUMBERS_OF_WORD: usize = 2;
 const UUID_GROUPS: [usize; 5] = [8, 4, 4, 4, 12];
 const UUID_BYTES: usize = 36;
@@ -89,7 +89,8 @@ fn hexadecimal(digits: &[u8]) -> u64 {
     })
 }
 
-/// Whether the letters of a text are capitals. `None` if some are and some aren't.
+/// Returns whether the letters of a text are upper case, or `None` if the text has both cases. A text without letters
+/// counts as lower case.
 fn case_of(text: &[u8]) -> Option<bool> {
     let is_upper = text.iter().any(u8::is_ascii_uppercase);
     (!is_upper || !text.iter().any(u8::is_ascii_lowercase)).then_some(is_upper)

@@ -11,7 +11,8 @@ use crate::dictionary::{Dictionary, DictionaryBuilder, Interner};
 use crate::page::Sections;
 
 const VERSION: u8 = 1;
-/// The maximum length of a string. A value that would exceed any of these four limits stays in its template.
+/// The maximum length of a string. A value stays in its template if it would exceed this limit or one of the next
+/// three.
 pub(super) const MAX_STRING_BYTES: usize = 1_024;
 /// The maximum total length of the distinct strings of a row group.
 pub(super) const MAX_TOTAL_BYTES: usize = 4 << 20;
@@ -33,14 +34,15 @@ pub(crate) struct Strings {
 }
 
 /// Splits a string into a prefix, a stem and a suffix. The prefix is the directory of a path. The suffix is the domain
-/// of an address, or the query of a URL.
+/// of an email address, or the query of a URL.
 fn split_affixes(string: &[u8]) -> [&[u8]; 3] {
     let end = memchr::memchr2(b'@', b'?', string).unwrap_or(string.len());
     let start = memchr::memrchr(b'/', &string[..end]).map_or(0, |slash| slash + 1);
     [&string[..start], &string[start..end], &string[end..]]
 }
 
-/// Returns the column of the strings' affixes, and their stems. Returns `None` if there are more than `max_affixes`.
+/// Returns the column of the strings' affixes, and their stems. Returns `None` if there are more than `max_affixes`
+/// distinct pairs of prefix and suffix.
 fn affixes_and_stems<'a>(
     strings: &'a Interner,
     split: impl Fn(&'a [u8]) -> [&'a [u8]; 3],
@@ -74,8 +76,8 @@ fn put_section(out: &mut Sections, put: impl FnOnce(&mut Vec<u8>)) {
     }
 }
 
-/// Encodes dictionaries. With an entropy code of their own, the stems of random ids take only the bits that their
-/// alphabet needs.
+/// Encodes the dictionaries of strings. The stems of a dictionary get their own entropy code, so that random ids take
+/// only the bits that their alphabet needs.
 pub(super) fn encode_strings(dictionaries: &[Interner]) -> Sections {
     let mut out = Sections::default();
     let mut encoder = IntsEncoder::new();
@@ -98,7 +100,7 @@ pub(super) fn encode_strings(dictionaries: &[Interner]) -> Sections {
     out
 }
 
-/// Appends the strings of one dictionary to `joined`, and where they end to `ends`.
+/// Reads one dictionary. Appends its strings to `joined`, and their end offsets to `ends`.
 fn read_dictionary(reader: &mut Reader<'_>, joined: &mut Vec<u8>, ends: &mut Vec<u32>) -> Option<()> {
     let codes = reader.bytes()?;
     let column = Dictionary::decode(codes, Bytes::copy_from_slice(reader.bytes()?))?;
@@ -124,7 +126,8 @@ fn read_dictionary(reader: &mut Reader<'_>, joined: &mut Vec<u8>, ends: &mut Vec
 }
 
 impl Strings {
-    /// The reverse of [`encode_strings`]. A row group without strings has no bytes.
+    /// The reverse of [`encode_strings`]. For a row group without strings, `bytes` is empty. Returns `None` if the
+    /// bytes are malformed.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Strings> {
         let mut reader = match bytes {
             [] => return Some(Strings::default()),

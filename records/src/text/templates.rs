@@ -7,7 +7,7 @@ use super::split::length_until;
 use super::strings::{MAX_STRINGS_OF_TEXT, Strings};
 use crate::dictionary::Dictionary;
 
-/// The checked templates of a table.
+/// The templates of a table, which have been validated.
 pub(crate) struct Templates {
     pub(crate) dictionary: Dictionary,
     /// The slots of all templates, each with the offset of its marker in its template.

@@ -1,5 +1,5 @@
 //! The variables of a table. A part stores them row by row, which is fast. A row group stores them in columns, which is
-//! compact: slots that follow the same bytes in their templates share a column.
+//! compact. Slots share a column if the same bytes precede them in their templates.
 
 use hashbrown::HashMap;
 use quorate_series::varint::{Reader, put_u64};
@@ -9,8 +9,8 @@ use super::slot::Slot;
 use super::templates::Templates;
 use crate::page::{Sections, whole};
 
-/// The maximum number of variables in a table, which bounds the memory that a damaged one can take. A row group ends
-/// long before it has this many.
+/// The maximum number of variables in a table, which bounds the memory that decoding a damaged table can take. A row
+/// group ends long before it has this many.
 const MAX_VARIABLES: usize = 1 << 25;
 
 /// The variables of all rows.
@@ -27,7 +27,7 @@ pub(crate) fn encode_by_row(values: &[u64]) -> Vec<u8> {
     out
 }
 
-/// Which column each slot has.
+/// The assignment of slots to columns.
 struct Layout {
     /// The column of each slot of the templates.
     columns: Vec<u32>,
@@ -37,7 +37,8 @@ struct Layout {
     variables: usize,
 }
 
-/// Returns the *context* of the slot at the end of `bytes`. Slots with the same context share a column.
+/// Returns the *context* of the slot at the end of `bytes`. Except for a string, that is the last 16 bytes, which
+/// include the slot's own code. Slots with the same context share a column.
 fn context(bytes: &[u8], slot: Slot) -> u128 {
     let number = |bytes: &[u8]| {
         bytes
