@@ -68,7 +68,7 @@ pub enum RingError {
         current: u64,
     },
 
-    /// The number of shards after a split must be a multiple of the current number.
+    /// The requested number of shards after a split isn't a multiple of the current number, or is too large.
     #[error("{from} shards can't be split into {to}: use a multiple of {from}, up to {max}", max = MAX_SHARDS)]
     NoMultiple {
         /// The current number of shards.

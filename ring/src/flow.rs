@@ -105,8 +105,8 @@ impl Assignment {
         &self.load
     }
 
-    /// Finds a shortest path from the shard to a node with room, and shifts nodes along it, which leaves the
-    /// shard with one node more and every other shard with as many as before.
+    /// Gives the shard one more node. Finds a shortest path from the shard to a node with room, and reassigns the nodes
+    /// along the path, so that every other shard keeps its number of nodes. Returns whether there was such a path.
     fn augment(&mut self, shard: usize) -> bool {
         let mut came_from: Vec<Option<Vertex>> = vec![None; self.vertices()];
         let start = Vertex::Shard(shard);

@@ -20,12 +20,12 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 const WHOLE_LABEL_SET: u8 = 0;
 const SCRAPE_TARGET: u8 = 1;
 
-/// Shard key of a series.
+/// Returns the shard key of a series.
 ///
-/// `job` and `instance` are the values of those labels; an empty value is the same as none. `metric` is the
-/// value of `__name__`, or empty. `canonical_labels` are the canonical bytes of the whole label set
-/// including `__name__`; they decide only when there is neither job nor instance. `spread` is the ring's
-/// ([`Ring::spread`](crate::Ring::spread)); zero counts as one.
+/// `job` and `instance` are the values of those labels; an empty value counts as a missing label. `metric` is the value
+/// of `__name__`, or empty. `canonical_labels` are the canonical bytes of the whole label set including `__name__`;
+/// they are hashed only when there is neither job nor instance. `spread` comes from
+/// [`Ring::spread`](crate::Ring::spread); zero counts as one.
 pub fn shard_key(
     tenant: &str,
     job: Option<&str>,

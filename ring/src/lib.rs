@@ -49,7 +49,7 @@ pub const MAX_SHARDS: usize = 1_024;
 /// most 5 %, so no shard ever holds more than 1.05 times its ideal share.
 pub const MIN_SLOTS_PER_SHARD: usize = 20;
 
-/// Largest number of keys over which the metrics of one scrape target are spread.
+/// The maximum number of shard keys over which the metrics of one scrape target are spread.
 pub const MAX_SPREAD: u32 = 1_024;
 
 /// The maximum number of nodes in a placement.

@@ -4,7 +4,7 @@ use quorate_sorting::Order as _;
 
 use crate::{MIN_SLOTS_PER_SHARD, RingError, SLOTS};
 
-/// A shard's claim on slots.
+/// The input from which a shard's number of slots is computed.
 pub(crate) struct Claim {
     pub(crate) shard: u32,
     /// The weight in millionths.
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn keeps_what_is_owned_if_rounding_allows() {
-        // 65536 / 3 = 21845.33, so one shard gets an extra slot. It is the shard that already has one.
+        // 65536 / 3 = 21845.33, so one shard gets an extra slot. The shard that already has an extra slot keeps it.
         assert_eq!(
             quotas(&claims(&[(1, 21_845), (1, 21_845), (1, 21_846)])),
             Ok(vec![21_845, 21_845, 21_846])

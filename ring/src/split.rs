@@ -1,12 +1,13 @@
 //! Splitting every shard into the same number of *children*, for a restore into more shards.
 //!
-//! Of `n` shards, shard `p` is the parent of `p`, `p + n`, `p + 2n` and so on. So a shard's parent follows from its
-//! number alone, even after several splits.
+//! If there are `n` shards before the split, shard `p` is the parent of `p`, `p + n`, `p + 2n` and so on. So a shard's
+//! parent follows from its number alone, even after several splits.
 
 use crate::table::{Members, empty_table};
 use crate::{MAX_SHARDS, Ring, RingError, ShardWeight};
 
-/// Returns the shard, among the `parents` original ones, that owned all slots of `shard` before the split.
+/// Returns the shard that owned the slots of `shard` before the split. `parents` is the number of shards before the
+/// split.
 pub fn parent_of(shard: u32, parents: u32) -> u32 {
     shard.saturating_sub(1) % parents.max(1) + 1
 }
@@ -25,8 +26,8 @@ impl Ring {
     /// children in turn, in ascending order. The spread stays the same, so no series changes its slot.
     ///
     /// # Errors
-    /// Refuses a count that isn't a multiple of the current number of shards, and a ring whose shards aren't numbered
-    /// from 1 with equal shares.
+    /// Refuses a count that is too large or isn't a multiple of the current number of shards, and a ring whose shards
+    /// aren't numbered from 1 with equal shares.
     pub fn split(&self, count: u32) -> Result<Ring, RingError> {
         let parents = self.shards().len() as u32;
         check_split(parents, count)?;

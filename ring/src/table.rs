@@ -179,7 +179,7 @@ impl Ring {
         Ok(ring)
     }
 
-    /// A ring from parts that were just computed here.
+    /// Builds a ring from parts that this module has computed, and that are therefore known to be valid.
     fn balanced(epoch: u64, spread: u32, members: Members, slots: Box<[u32; SLOTS]>) -> Ring {
         Ring::from_parts(epoch, spread, members, slots).expect(
             "quotas round ideal shares of at least MIN_SLOTS_PER_SHARD slots, hence stay within the bound",

@@ -84,8 +84,8 @@ fn check(
         *led.get_mut(&replicas_of[0]).expect("a listed node") += 1;
     }
 
-    // Check that the load follows the weights. No replica may be movable to a node whose load per weight would, even
-    // after the move, be lower than that of the replica's current node.
+    // Check that the load follows the weights. For every possible move of a replica, the target's load per weight after
+    // the move must be at least the source's load per weight before it.
     for from in nodes.iter().filter(|n| load[&n.id] > 0) {
         for to in nodes.iter().filter(|n| load[&n.id] < shards.len()) {
             let zone_full = zone_load.get(&*to.zone).copied().unwrap_or(0)

@@ -167,7 +167,8 @@ proptest! {
         check_load(&next)?;
         check_moves(&ring, &next, &moves)?;
 
-        // Compute the fewest slots that have to move for every shard to end within one slot of its ideal share.
+        // Compute the minimum number of slots that have to move for every shard to end within one slot of its ideal
+        // share.
         let owned = ring.owned();
         let total: f64 = next.shards().iter().map(|s| s.weight).sum();
         let mut must_give = 0;

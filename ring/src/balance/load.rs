@@ -14,7 +14,7 @@ const HALF_LIFE_MS: f64 = 10_000.0;
 pub(super) struct Load {
     in_flight: Arc<AtomicU32>,
     was_tried: bool,
-    /// The moving average in seconds, and when it was last updated.
+    /// The moving average of the latency in seconds, and the time of its last update in milliseconds.
     latency: Option<(f64, u64)>,
 }
 
@@ -53,8 +53,8 @@ fn decay(since_ms: u64, now_ms: u64) -> f64 {
     (-(now_ms.saturating_sub(since_ms) as f64) / HALF_LIFE_MS).exp2()
 }
 
-/// A guard for one request in flight, shared by all its clones. The request ends when the last clone is dropped. It
-/// can't end with a report of its outcome instead, because a canceled caller never makes that report.
+/// A guard that counts one request as in flight until the guard's last clone is dropped. The count is lowered on drop,
+/// and not when the outcome is reported, because a canceled caller never reports an outcome.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct InFlight(Arc<Counted>);
 

@@ -32,7 +32,7 @@ const MAX_OWED_PICKS: f64 = 16.0;
 /// than this factor. A smaller difference is noise.
 const LOAD_MARGIN: f64 = 1.5;
 
-/// The two strategies that need no random numbers. [`Strategy`] lists all strategies.
+/// The subset of [`Strategy`] that needs no random numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Policy {
     /// Picks each target equally often, and ignores weights.
@@ -246,8 +246,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
                 probe = Some(at);
             }
         }
-        // A probe takes precedence. Otherwise a target with a low weight would stay unused for a long time after it
-        // recovers.
+        // A target that is due for a probe is picked first. Otherwise a target with a low weight would stay unused for
+        // a long time after it recovers.
         let at = probe.or_else(|| self.choose(&allowed, total, now_ms));
         let at = at.or_else(|| self.last_resort(&allowed))?;
         let entry = &mut self.entries[at];
@@ -287,7 +287,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
         }
     }
 
-    /// Draws by weight, corrected by how far each target is behind its share.
+    /// Draws a target by weight. A target that is behind its share of picks gets better odds, and a target that is
+    /// ahead gets worse odds.
     fn draw_by_share(&mut self, eligible: &[usize], total: f64) -> Option<usize> {
         let max = MAX_OWED_PICKS * total;
         for at in eligible {

@@ -29,7 +29,7 @@ pub struct Placement {
     pub assignments: BTreeMap<u32, Vec<u64>>,
 }
 
-/// What a shard has to do to get from one placement to another.
+/// The replicas that a shard gains and loses from one placement to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaChange {
     /// The shard.

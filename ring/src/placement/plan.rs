@@ -192,7 +192,8 @@ impl Plan {
         let mut keep = Vec::new();
         for (node, mut shards) in of_node.into_iter().enumerate() {
             while shards.len() > loads[node] {
-                // Drop the shard that lacks the fewest replicas, because it is the easiest to find another node for.
+                // The node has too many replicas. Remove its replica of the shard that lacks the fewest replicas,
+                // because another node is easiest to find for that shard.
                 let order = |shard: usize| (lacking[shard], self.drop_order(shard, node), shard);
                 let (at, _) = shards
                     .iter()

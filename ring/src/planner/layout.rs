@@ -11,7 +11,7 @@ use crate::placement::zone_limit;
 use crate::weight::to_units;
 use crate::{MAX_REPLICAS, RingError};
 
-/// The minimum size that a shard counts as for balancing. Small shards are thus balanced by their number.
+/// For balancing, a smaller shard counts as having this size. Small shards are thus balanced by their number.
 const MIN_SHARD_BYTES: u64 = 16 << 20;
 /// The cap on sizes and loads, which keeps their products from overflowing.
 pub(super) const MAX_AMOUNT: u64 = 1 << 50;
@@ -21,7 +21,7 @@ pub(super) struct NodeLayout {
     pub units: u64,
     pub zone: usize,
     pub health: Health,
-    /// Why the node's voters have to leave, if they have to.
+    /// The reason why the voters on this node have to move elsewhere, or `None` if they may stay.
     pub leaves: Option<Reason>,
     /// Free bytes once all planned and running copies to this node have finished. Space that a move frees doesn't
     /// count, because it is free only later.
@@ -30,7 +30,7 @@ pub(super) struct NodeLayout {
     pub is_full: bool,
     /// The total size of the node's shards.
     pub bytes: u128,
-    /// The total size of the node's shards, as counted for balancing, and the node's share.
+    /// The total size of the node's shards as counted for balancing, and the size that the node should hold.
     pub usage: Usage,
     pub shards: Vec<usize>,
 }
@@ -169,8 +169,8 @@ impl<'a> Layout<'a> {
         let odd = (1..=max).rfind(survives_a_zone).unwrap_or(max);
         let all_stay = voters.iter().all(|&node| self.nodes[node].leaves.is_none());
         let one_is_lost = voters.iter().any(|&node| self.nodes[node].health == Health::Lost);
-        // With two voters the data survives the loss of a disk, and with a single voter it doesn't. So only a drain
-        // reduces the group to one voter.
+        // Keep the number of voters if none has to leave and `resize` is off. Also, only a drain reduces the group to
+        // one voter, because the data survives the loss of a disk with two voters, but not with one.
         let keeps = (all_stay && !resize) || (odd == 1 && (all_stay || one_is_lost));
         if keeps { voters.len() } else { odd }
     }

@@ -8,7 +8,8 @@ use super::layout::{Layout, MAX_AMOUNT};
 use super::model::{GroupKind, LeaderChange};
 use super::shares::{Directions, Usage};
 
-/// The minimum load that a shard counts as, in active series. Shards with few series are thus balanced by their number.
+/// For balancing, a shard with fewer active series counts as having this many. Shards with few series are thus balanced
+/// by their number.
 const MIN_LOAD: u64 = 10_000;
 /// A leader moves only if the old or the new node deviates from its share by more than this.
 const TOLERANCE_PERCENT: u128 = 10;
@@ -53,7 +54,7 @@ pub(super) fn even_out(layout: &Layout) -> Vec<LeaderChange> {
     changes.filter(|change| change.from != change.to).collect()
 }
 
-/// All shards, the busiest first.
+/// Returns the shards whose preferred leader is a known node, the busiest first.
 fn led_shards(layout: &Layout) -> Vec<Led> {
     let groups = layout.groups.iter().map(|group| group.input).enumerate();
     let mut shards: Vec<Led> = groups

@@ -67,7 +67,7 @@ pub struct Group {
     pub id: u32,
     /// Which rules apply to the group.
     pub kind: GroupKind,
-    /// The group's voters once the move under way has ended.
+    /// The voters that the group will have after its running move, if it has one.
     pub voters: Vec<u64>,
     /// The voters and learners that the data is still being copied to.
     pub joining: Vec<u64>,
@@ -93,7 +93,8 @@ pub struct Plan {
     pub moves: Vec<PlannedMove>,
     /// The groups whose learners change. None of them has a move.
     pub learners: Vec<Learners>,
-    /// The changes of preferred leaders. There are none while any replica is moving or has to move.
+    /// The changes of preferred leaders. There are none while any replica is moving or has to move, while a node with
+    /// shards isn't up, or if `Cluster::rebalance` is off.
     pub leaders: Vec<LeaderChange>,
     /// The changes that are needed but can't be made.
     pub blocked: Vec<Blocked>,
@@ -110,7 +111,7 @@ pub struct PlannedMove {
     pub remove: Vec<u64>,
     /// The most urgent of the reasons for the move.
     pub reason: Reason,
-    /// The bytes to copy. A node that has a learner needs none.
+    /// The total number of bytes to copy. Nothing is copied to a node that already has a learner.
     pub bytes: u64,
 }
 
@@ -169,9 +170,9 @@ pub enum Obstacle {
          replication_factor"
     )]
     TooFewNodes {
-        /// The nodes that are neither draining nor lost.
+        /// The number of nodes that are neither draining nor lost.
         nodes: usize,
-        /// The voters that the group should have.
+        /// The number of voters that the group should have.
         voters: usize,
     },
     /// The disks of all possible targets are too full.

@@ -46,7 +46,7 @@ pub(super) fn even_out(layout: &mut Layout, scope: Scope) {
     }
 }
 
-/// Chooses a shard to move to `to`, and the node that it comes from, which is the fullest one that has a suitable
+/// Chooses a shard to move to `to`. Returns the shard and its source, which is the fullest node that has a suitable
 /// shard.
 fn best_move(layout: &Layout, mut sources: Vec<usize>, to: usize, scope: Scope) -> Option<(usize, usize)> {
     let target = layout.nodes[to].usage;
@@ -59,8 +59,10 @@ fn best_move(layout: &Layout, mut sources: Vec<usize>, to: usize, scope: Scope) 
     fuller.find_map(|from| Some((best_shard(layout, from, to, scope)?, from)))
 }
 
-/// Returns the largest shard that can move without taking `from` below its share or `to` above its share. If there is
-/// none, returns the smallest shard whose move improves the balance.
+/// Chooses the shard to move from `from` to `to`, among those that may move and whose move improves the balance.
+/// Replicas that have no data on `from` yet come first, because reassigning them copies nothing extra. The next
+/// preference is the largest shard that takes neither `from` below its share nor `to` above its share. If all shards
+/// are too large for that, the smallest one is chosen.
 fn best_shard(layout: &Layout, from: usize, to: usize, scope: Scope) -> Option<usize> {
     let source = layout.nodes[from].usage;
     let target = layout.nodes[to].usage;

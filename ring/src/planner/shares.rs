@@ -32,8 +32,8 @@ impl Usage {
 
     /// Whether moving `size` from this node to `to` improves the balance between the two.
     ///
-    /// The fills are compared as if 60 % of `size` had moved. With 50 %, the test would pass exactly when the move
-    /// lowers the sum of held² / share, which guarantees that a series of such moves terminates. The extra 10 % is
+    /// The test compares the values of `fill` as if 60 % of `size` had moved. With 50 %, it would pass exactly when the
+    /// move lowers the sum of held² / share, which guarantees that a series of such moves terminates. The extra 10 % is
     /// hysteresis: it keeps a small change of sizes from making the opposite move worthwhile.
     pub(super) fn gains_by_giving(self, to: Usage, size: u128) -> bool {
         let margin = size * 6 / 10;
@@ -45,8 +45,8 @@ impl Usage {
 /// Records which nodes give and which nodes take in one plan. No node may do both.
 ///
 /// Only a part of a plan is carried out before the next plan is made. If a move improved the balance only together with
-/// a later move, the next plan would undo it, again and again. Without such moves, every part of a plan is an
-/// improvement.
+/// a later move, the next plan would undo it, again and again. When no node both gives and takes, there are no such
+/// moves, so every part of a plan is an improvement.
 #[derive(Debug, Default)]
 pub(super) struct Directions {
     givers: BTreeSet<usize>,
@@ -72,8 +72,8 @@ pub(super) struct Holder {
     pub zone: usize,
 }
 
-/// Divides `copies` times `one_copy` among the holders by weight. No node gets more than one copy, and no zone more
-/// than `zone_limit` copies.
+/// Divides `copies` copies of the data among the holders by weight, and returns the share of each holder. `one_copy` is
+/// the size of one copy. No node gets more than one copy, and no zone more than `zone_limit` copies.
 pub(super) fn divide(holders: &[Holder], one_copy: u128, copies: usize, zone_limit: usize) -> Vec<u128> {
     let mut shares = vec![0; holders.len()];
     let mut open: Vec<usize> = (0..holders.len()).collect();

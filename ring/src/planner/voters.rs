@@ -98,7 +98,8 @@ fn removal_rank(layout: &Layout, group: usize, node: usize) -> impl Ord + use<> 
     )
 }
 
-/// Removes the surplus voters of `group`. If the rest would have no quorum, it changes nothing and returns false.
+/// Removes the surplus voters of `group`, and returns true. If the remaining voters would have no quorum, changes
+/// nothing and returns false.
 fn shrink(layout: &mut Layout, group: usize) -> bool {
     let mut removed = Vec::new();
     while layout.groups[group].voters.len() > layout.groups[group].wanted {
@@ -133,7 +134,7 @@ fn replace(layout: &mut Layout, group: usize, node: usize, reason: Reason) -> Re
     Ok(())
 }
 
-/// Adds the voters that `group` lacks, as far as there are nodes.
+/// Adds the voters that `group` lacks. If no suitable node is left for one of them, stops and returns the obstacle.
 fn grow(layout: &mut Layout, group: usize) -> Result<(), Blocked> {
     let reason = Reason::ReplicationFactor;
     let mut added = Vec::new();
@@ -144,8 +145,8 @@ fn grow(layout: &mut Layout, group: usize) -> Result<(), Blocked> {
             added.push(node);
         });
     }
-    // If the group can't reach its full size, avoid an even number of voters, because it tolerates no more failures
-    // than one voter fewer would. Make the last added node a learner instead.
+    // If the group can't reach its full size, avoid an even number of voters, because four voters tolerate no more
+    // failures than three. Make the last added node a learner instead.
     if outcome.is_err()
         && layout.groups[group].voters.len().is_multiple_of(2)
         && let Some(node) = added.pop()

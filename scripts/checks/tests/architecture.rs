@@ -193,7 +193,7 @@ fn reached_from(name: &str) -> BTreeSet<&'static str> {
     reached
 }
 
-/// Cargo allows a cycle through the dependencies of tests, and then compiles a crate twice.
+/// Cargo doesn't refuse every cycle: it allows one through dev-dependencies, and then compiles a crate twice.
 #[test]
 fn crates_import_each_other_in_no_cycle() {
     assert!(reached_from("node").contains("series"));
@@ -272,7 +272,7 @@ fn the_server_and_the_commands_do_not_import_each_other() {
     }
 }
 
-/// If they did, a change to a receiver would rebuild the crates of both paths.
+/// If the two paths depended on `alerting`, a change to a receiver would rebuild their crates.
 #[test]
 fn the_write_path_and_the_read_path_do_not_depend_on_alerting() {
     for name in ["api", "config", "cluster", "write", "read"] {
@@ -280,8 +280,8 @@ fn the_write_path_and_the_read_path_do_not_depend_on_alerting() {
     }
 }
 
-/// If they did, a change to the engine would rebuild nearly every crate. They can use `promql`, which has the syntax
-/// and the values.
+/// If these crates depended on the query engine, a change to it would rebuild nearly every crate. They can use
+/// `promql`, which has the syntax and the values.
 #[test]
 fn libraries_and_the_cluster_do_not_depend_on_the_query_engine() {
     for name in [
@@ -304,8 +304,8 @@ fn consensus_disk_runtime_and_wire_stay_where_they_belong() {
     for (folder, package) in members(&metadata) {
         for dependency in items(package, "dependencies") {
             let name = text(dependency, "name");
-            // A build script may use any crate, because none of it is linked. The tests of any crate may report errors
-            // with `anyhow`.
+            // A build script may use any crate, because its dependencies aren't linked into the program. The tests of
+            // any crate may report errors with `anyhow`.
             let in_tests = dependency["kind"] == "dev";
             if dependency["kind"] == "build" || (in_tests && name == "anyhow") {
                 continue;

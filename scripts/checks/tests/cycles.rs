@@ -45,7 +45,7 @@ fn reachable<'a>(imports: &'a Imports, start: &'a str) -> BTreeSet<&'a str> {
     seen
 }
 
-/// A line for each import that is part of a cycle.
+/// Returns a line of text for each import that is part of a cycle.
 fn cyclic_imports(root: &Path) -> Vec<String> {
     let imports = imports(root);
     let mut lines = Vec::new();

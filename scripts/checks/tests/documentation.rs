@@ -237,7 +237,8 @@ fn named_make_targets_exist() {
     for (document, text) in documents() {
         for line in text.lines() {
             for part in line.split("make ").skip(1) {
-                // Check only real commands, in which `make` begins a line or directly follows a backtick.
+                // Skip lines in which "make" is an ordinary word. A line with a command begins with `make`, or has it
+                // directly after a backtick.
                 let command = line.starts_with("make ") || line.contains("`make ");
                 let target = part
                     .split(|c: char| !(c.is_ascii_alphanumeric() || c == '-'))

@@ -84,7 +84,7 @@ fn the_limit_of_a_cgroup_counts_in_both_versions() {
     assert_eq!(machine.count("compilers"), 3);
 
     machine.write("proc/self/cgroup", "5:pids:/\n4:memory:/docker/one\n0::/\n");
-    // A container sees its own cgroup at the root.
+    // A container sees its own cgroup at the root, so put the limit there.
     machine.write("cgroups/memory/memory.limit_in_bytes", &format!("{}\n", 5 * GIB));
     assert_eq!(machine.count("compilers"), 2);
 }

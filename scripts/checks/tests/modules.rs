@@ -43,7 +43,8 @@ impl Modules {
         modules
     }
 
-    /// Reads the body of module `own`, whose children have their files in `folder`.
+    /// Parses `rest`, the tokens of the module with the index `own`. The files of the module's children are in
+    /// `folder`.
     fn parse(&mut self, own: usize, mut rest: &[&str], folder: &Path) {
         let mut is_for_tests = false;
         let mut file = None;
