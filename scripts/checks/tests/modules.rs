@@ -106,7 +106,8 @@ impl Modules {
         child
     }
 
-    /// Reads a module from the file that `#[path]` names, or else from `folder.rs` or `folder/mod.rs`.
+    /// Reads a module from the file that its `#[path]` attribute names. Without that attribute, reads `<folder>.rs` if
+    /// it exists, and `<folder>/mod.rs` otherwise.
     fn load(&mut self, own: usize, named: Option<PathBuf>, folder: &Path) {
         let folder = named
             .as_deref()
@@ -120,9 +121,10 @@ impl Modules {
         self.parse(own, &tokens(&source), &folder);
     }
 
-    /// Returns the module on which the module `user` depends by using `path`, and the item that it takes from there.
-    /// This is usually the last module in the path. But if the path goes through an import in `user` or in one of its
-    /// ancestors, the import is followed to its source.
+    /// Returns the module on which the module `user` depends by using `path`, and the item that `user` takes from
+    /// there. This is usually the last module in the path. But if the path goes through an import in `user` or in one
+    /// of its ancestors, the import is followed to its source. Returns `None` if the path can't be resolved within the
+    /// crate.
     pub(crate) fn source(&self, user: usize, path: &[String]) -> Option<(usize, Option<String>)> {
         self.follow(user, user, path, MAX_HOPS)
     }
@@ -169,7 +171,8 @@ impl Modules {
 }
 
 impl Module {
-    /// Reads one tree of a `use` below `prefix`, and returns how many tokens it has.
+    /// Parses the import tree of a `use` at the start of `tokens`, and returns how many tokens it has. `prefix` is the
+    /// part of the path that comes before the tree.
     fn import(&mut self, mut prefix: Segments, tokens: &[&str]) -> usize {
         match *tokens {
             ["::", ..] => 1 + self.import(prefix, &tokens[1..]),
@@ -215,7 +218,7 @@ fn leading_path(tokens: &[&str]) -> Segments {
     names.map(str::to_owned).collect()
 }
 
-/// How many tokens an item, a field or a statement has.
+/// Returns the number of tokens of the item, field or statement with which `tokens` begins.
 fn item_length(tokens: &[&str]) -> usize {
     let is_field = tokens.get(1).is_some_and(|second| [":", ","].contains(second));
     let mut at = 0;

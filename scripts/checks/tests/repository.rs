@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// Folders of things that are built, installed or stored, wherever they are.
+/// The names of folders with generated content, which are skipped at any depth.
 const GENERATED: &[&str] = &[".git", "target", "node_modules"];
 
 pub(crate) fn root() -> PathBuf {
@@ -62,7 +62,7 @@ pub(crate) struct Package {
     pub(crate) targets: Vec<Target>,
 }
 
-/// A library or a program.
+/// A Cargo target, such as a library, a program or a test.
 pub(crate) struct Target {
     /// The kind of target as Cargo names it: `lib`, `bin`, `test`, `example`, `bench` or `custom-build`.
     pub(crate) kind: String,

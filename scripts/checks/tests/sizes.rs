@@ -16,7 +16,7 @@ const TOOLS: &[&str] = &[
     "bench",
 ];
 
-/// The code in a folder by file, without tests.
+/// Returns the path and the code of each Rust file in a folder and below it, without tests.
 fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(folder).unwrap() {

@@ -1,5 +1,5 @@
-//! Rust source as names and punctuation, without comments and literals. That is enough to follow imports, and a full
-//! parser would take a minute to compile.
+//! Splits Rust source into tokens, and drops the comments. That is enough to follow imports, and a full parser would
+//! take a minute to compile.
 
 /// Splits source code into names, `::` and single characters of punctuation. A string is one token, including its
 /// quotes.

@@ -4,14 +4,14 @@ use std::ops::AddAssign;
 
 use crate::exemplars::ExemplarVerdict;
 
-/// Results for exemplars and metadata since the shard was opened.
+/// Counts of what happened to the exemplars and metadata that a shard has received since it was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExemplarAndMetadataCounts {
     /// Exemplars that were kept.
     pub exemplars: u64,
     /// Exemplars that were equal to the last one of their series.
     pub duplicate_exemplars: u64,
-    /// Exemplars that come before the last one of their series.
+    /// Exemplars that were dropped because they sort before the last exemplar of their series.
     pub out_of_order_exemplars: u64,
     /// Exemplars that were older than the retention, or too far in the future.
     pub out_of_bounds_exemplars: u64,

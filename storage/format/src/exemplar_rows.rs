@@ -21,7 +21,7 @@ pub struct ExemplarsAndMetadata {
     pub exemplars: Exemplars,
 }
 
-/// Encodes both as rows. There are none if both are empty.
+/// Encodes the metadata and the exemplars as rows. Returns no rows if both are empty.
 pub fn encode(metadata: &MetadataTable, exemplars: &Exemplars) -> Vec<Vec<u8>> {
     if metadata.count() == 0 && exemplars.count() == 0 {
         return Vec::new();
@@ -55,7 +55,7 @@ impl ExemplarsAndMetadata {
     }
 }
 
-/// The bytes of one row; the error describes the corruption.
+/// Checks the version and the checksum of a row, and returns its content. The error describes the corruption.
 pub fn row_bytes(row: &[u8]) -> Result<&[u8], &'static str> {
     let reader = open_row(row, VERSION)?;
     let from = reader.position();

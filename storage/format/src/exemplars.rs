@@ -1,6 +1,6 @@
 //! Exemplars: single observations behind the samples of a series, mostly with the id of a trace.
 //!
-//! A shard keeps the newest ones of each tenant, up to a limit, in order of its log.
+//! A shard keeps a limited number of exemplars for each tenant: those that came last in its log.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};

@@ -1,4 +1,4 @@
-//! The commands that move days to the archive. Only from format level 7 on.
+//! The commands that move days to the archive. They need format level 7.
 
 use bytes::Bytes;
 use quorate_archive::ItemRef;
@@ -60,14 +60,14 @@ impl ArchivedDay {
     }
 }
 
-/// Replaces a shard's whole content for one day, both on disk and in the archive.
+/// A change that replaces a shard's whole content for one day, both on disk and in the archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listing {
     /// The day, counted from the Unix epoch.
     pub day: i64,
     /// The index of the last log entry that the listing reflects.
     pub as_of: u64,
-    /// The item that the day had at the entry `as_of`.
+    /// The archived item that the day had at the log index `as_of`, or `None` if it had none.
     pub replaces: Option<ItemRef>,
     /// The day's new content, or `None` if no sample is left.
     pub content: Option<ArchivedDay>,
@@ -123,9 +123,9 @@ pub fn encode_listing_entry(now_ms: i64, listings: &[Listing]) -> Bytes {
     seal(out)
 }
 
-/// Encodes an entry that discards the archived days with these items. `now_ms` is the leader's clock, Unix
-/// milliseconds. If `forgets_newest` is set, a series whose newest sample was in one of the days forgets that sample.
-/// This option needs format level 8.
+/// Encodes an entry that discards the archived days that are stored in `items`. `now_ms` is the leader's clock, Unix
+/// milliseconds. If `forgets_newest` is set, a series whose newest sample was in one of the days forgets that sample,
+/// so that it can be written again. This option needs format level 8.
 pub fn encode_discarding_entry(now_ms: i64, items: &[ItemRef], forgets_newest: bool) -> Bytes {
     let kind = if forgets_newest {
         KIND_ARCHIVE_FORGETTING

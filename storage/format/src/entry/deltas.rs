@@ -118,7 +118,7 @@ impl DeltaRows {
     }
 }
 
-/// A delta of a part. Series are as in `Columns::refs`.
+/// A decoded delta of a part.
 #[derive(Clone, Copy, Debug)]
 pub struct DeltaRow<'a> {
     /// The series of the sum, encoded as in [`super::Columns::refs`].

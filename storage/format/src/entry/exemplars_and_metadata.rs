@@ -51,7 +51,7 @@ impl ExemplarAndMetadataRows {
     }
 }
 
-/// Exemplars, whose series are as in `Columns::refs`, and metadata.
+/// The exemplars and the metadata of a part. The series of the exemplars are encoded as in `Columns::refs`.
 pub(super) type ExemplarsAndMetadata<'a> = (Vec<StoredExemplar>, Vec<MetadataRow<'a>>);
 
 /// Reads the section of exemplars and metadata, which follows the histograms. `ordinals` is the number of series whose

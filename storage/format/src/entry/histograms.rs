@@ -1,11 +1,12 @@
 //! The native histograms of a part, which follow its floats.
 //!
 //! The section has the number of groups, which may be 0, and then the groups. A group holds histograms of one series,
-//! which it names by an id or by an ordinal. It begins with `length << 1 | is_ordinal` and the series. The series is
-//! stored as a signed distance from the position at which the previous group of the same kind (id or ordinal) ended.
+//! which it names by an id or by an ordinal. A group begins with `length << 1 | is_ordinal` and the series. The series
+//! is stored as the signed difference from the expected number, which is 1 more than the series of the previous group
+//! of the same kind (id or ordinal), or 0 if there is no such group.
 //!
-//! Each histogram then has the signed difference between its timestamp and the previous timestamp in the part, followed
-//! by its length and its bytes (`histogram::bytes`).
+//! Each histogram then has the signed difference between its timestamp and that of the previous histogram in the part,
+//! followed by its length and its bytes (`histogram::bytes`).
 
 use quorate_fault::mutant;
 use quorate_series::{
@@ -22,8 +23,8 @@ pub(super) struct HistogramRows {
     total: u64,
     groups: u64,
     closed: Vec<u8>,
-    /// The series of the open group, including the ordinal bit. `length` and `open` are the group's length and its
-    /// encoded histograms.
+    /// The series of the open group, to which histograms are still being added, including the ordinal bit. `length` and
+    /// `open` are the number of the group's histograms and their encoded bytes.
     series: u64,
     length: u64,
     open: Vec<u8>,

@@ -132,8 +132,9 @@ pub fn encode_retentions_entry(now_ms: i64, retentions: &TenantRetentions) -> By
 /// Encodes an entry that lets the shard remove the samples that have expired by `removal_ms`. `now_ms` is the leader's
 /// clock. Both are Unix milliseconds.
 ///
-/// After the first such entry, only this *removal time* removes samples. The leader's clock in entries then merely
-/// hides expired samples, and may go back. This needs format level 7, and a shard with [`Limits::active_series`].
+/// After the first such entry, only this *removal time* decides which samples are removed. From then on, the leader's
+/// clock in entries only hides expired samples, and may go backwards. This entry needs format level 7, and a shard with
+/// [`Limits::active_series`].
 pub fn encode_time_entry(now_ms: i64, removal_ms: i64) -> Bytes {
     let mut out = header(KIND_TIME, now_ms, 32);
     put_i64(&mut out, removal_ms);
@@ -196,11 +197,11 @@ pub enum Command<'a> {
     Retentions(TenantRetentions),
     /// Lets the shard remove what has expired by this removal time.
     Time(i64),
-    /// Closes the days that have ended by this time, for the archive.
+    /// Prepares for archiving: the days that have ended by this time accept only backfill from now on.
     OpenArchive(i64),
     /// Replaces days by items of the archive.
     ListArchived(Vec<Listing>),
-    /// Discards the archived days with these items.
+    /// Discards the archived days that are stored in these items.
     DiscardArchived {
         /// The items.
         items: Vec<ItemRef>,

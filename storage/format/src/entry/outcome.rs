@@ -12,7 +12,7 @@ const VERSION: u8 = 1;
 const VERSION_WITH_HISTOGRAMS: u8 = 2;
 const FIRST_BYTES_MAX: usize = 2048;
 
-/// Why samples were refused permanently. Sending them again gives the same answer.
+/// Why samples were refused. The refusal is final, so the sender doesn't retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum RejectReason {
@@ -20,7 +20,7 @@ pub enum RejectReason {
     TooOld = 1,
     /// Older than the series' newest sample by more than the out-of-order window.
     OutOfOrder = 2,
-    /// Later than the log's time by more than allowed.
+    /// The sample is too far ahead of the time in the shard's log, which comes from the leader's clock.
     TooFarAhead = 3,
     /// Another value is stored at the same timestamp already.
     DuplicateTimestamp = 4,

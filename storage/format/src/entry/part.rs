@@ -1,9 +1,10 @@
 //! A part: samples of one tenant for one shard, in columns. A sample names its series by the id that the shard gave it,
 //! or by an *ordinal*, which is an index into the series whose labels the part carries.
 //!
-//! `version tenant epoch | series: labels | timestamps: zigzag deltas | runs | samples values`. A run covers samples
-//! whose series and timestamp references each stay the same or grow by one, so a scrape of adjacent ids at one
-//! timestamp is a single run.
+//! The layout is `version tenant epoch | series: labels | timestamps: zigzag deltas | runs | samples values`. Each
+//! sample refers to a series and to an element of the list of timestamps. A *run* covers consecutive samples in which
+//! each of these two references either stays the same or grows by one. So a scrape of adjacent ids at one timestamp is
+//! a single run.
 //!
 //! Higher versions append further sections, in this order: native histograms (`entry::histograms`), exemplars and
 //! metadata (`entry::exemplars_and_metadata`), and deltas (`entry::deltas`). The highest bit of the version's byte
@@ -96,12 +97,12 @@ impl PartBuilder {
         }
     }
 
-    /// Lifts the out-of-order window for the samples of this part. Only from format level 6 on.
+    /// Marks the part as a backfill, which exempts its samples from the out-of-order window. Needs format level 6.
     pub fn backfill(&mut self) {
         self.backfill = true;
     }
 
-    /// Adds a sample of a series that the shard has applied under this id.
+    /// Adds a sample of a series that the shard has already registered under `series_id`.
     #[inline]
     pub fn known(&mut self, series_id: u64, timestamp_ms: i64, value: f64) {
         self.add(false, series_id, timestamp_ms, value);
@@ -120,8 +121,8 @@ impl PartBuilder {
         self.add(true, u64::from(ordinal), timestamp_ms, value);
     }
 
-    /// Adds a native histogram of a series that the shard has applied under this id. It must be valid and
-    /// have at most [`crate::histograms::MAX_HISTOGRAM_CELLS`] cells, or [`check_part`] refuses the part.
+    /// Adds a native histogram of a series that the shard has already registered under `series_id`. The histogram must
+    /// be valid and have at most [`crate::histograms::MAX_HISTOGRAM_CELLS`] cells, or [`check_part`] refuses the part.
     pub fn known_histogram(&mut self, series_id: u64, timestamp_ms: i64, histogram: &Histogram) {
         self.histograms.push(series_id, timestamp_ms, histogram);
     }
@@ -132,8 +133,9 @@ impl PartBuilder {
         self.histograms.push(series, timestamp_ms, histogram);
     }
 
-    /// Adds an exemplar of a series that the shard has applied under this id. Its labels have at most
-    /// [`crate::exemplars::MAX_EXEMPLAR_LABELS_BYTES`] canonical bytes, or [`check_part`] refuses the part.
+    /// Adds an exemplar of a series that the shard has already registered under `series_id`. The exemplar's labels must
+    /// have at most [`crate::exemplars::MAX_EXEMPLAR_LABELS_BYTES`] canonical bytes, or [`check_part`] refuses the
+    /// part.
     pub fn known_exemplar(&mut self, series_id: u64, timestamp_ms: i64, value: f64, labels: &Labels) {
         self.add_exemplar(series_id, timestamp_ms, value, labels);
     }
@@ -153,7 +155,7 @@ impl PartBuilder {
         });
     }
 
-    /// Adds a metric family's metadata. Its texts have at most [`crate::metadata::MAX_METADATA_BYTES`] together, or
+    /// Adds a metric family's metadata. Its texts together must not exceed [`crate::metadata::MAX_METADATA_BYTES`], or
     /// [`check_part`] refuses the part.
     pub fn metadata(&mut self, family: &str, metadata: &Metadata) {
         self.exemplars_and_metadata.metadata(&MetadataRow {
@@ -164,7 +166,7 @@ impl PartBuilder {
         });
     }
 
-    /// Adds a delta. Only from format level 4 on.
+    /// Adds a delta. Needs format level 4.
     pub fn delta(&mut self, series: DeltaSeries, timestamp_ms: i64, delta: Delta<'_>) {
         self.delta_over(series, timestamp_ms, 0, delta);
     }
@@ -333,7 +335,7 @@ pub struct PartInfo {
     pub new_series: u64,
 }
 
-/// Validates a part from end to end. Apply accepts exactly the parts that pass.
+/// Validates a whole part. When an entry is applied, exactly the parts that pass this check are accepted.
 pub fn check_part(bytes: &[u8]) -> Result<PartInfo, EntryError> {
     let mut columns = Columns::default();
     let part = PartView::decode(bytes, &mut columns)?;
@@ -361,7 +363,8 @@ pub struct Columns {
 }
 
 impl Columns {
-    /// Replaces the ordinals of series that came with labels by the `ids` that they were given.
+    /// Replaces each ordinal in `refs` by the id of its series. `ids` is indexed by ordinal. An ordinal stays if its id
+    /// is `UNREGISTERED`.
     pub fn name_by_ids(&mut self, ids: &[u64]) {
         if ids.is_empty() {
             return;

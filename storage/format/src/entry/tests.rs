@@ -236,7 +236,8 @@ fn a_part_has_the_lowest_version_that_can_hold_it() {
     let mut part = part.finish().to_vec();
     assert_eq!(part[0], 1);
     assert_eq!(part_with_histograms()[0], 2);
-    // Sections without anything in them: no groups, no exemplars, no families.
+    // Raise the version, and append its sections with no groups, exemplars or families in them. That is refused,
+    // because a part must have the lowest version that can hold its content.
     for (version, empty) in [(2, &[0u8][..]), (3, &[0, 0, 0])] {
         part[0] = version;
         let mut part = part.clone();

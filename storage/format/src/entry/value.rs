@@ -50,7 +50,8 @@ fn put_decimal(out: &mut Vec<u8>, mantissa: i64, exponent: usize) {
     out.truncate(out.len() - (8 - length));
 }
 
-/// The shortest decimal form that gives back exactly these bits.
+/// Returns the mantissa and the exponent of the shortest decimal form that decodes to exactly the bits of `value`, or
+/// `None` if there is no such form.
 fn decimal(value: f64) -> Option<(i64, usize)> {
     // If the value has a decimal form with any supported exponent, `scaled` is an integer, apart from two rounding
     // errors. This quick check rules out most other floats.
