@@ -50,8 +50,9 @@ impl StoredExemplar {
         Some(exemplar)
     }
 
-    /// Compares this exemplar with the last one of its series, by timestamp, value and labels. An exemplar that isn't
-    /// greater is late or a resend. As in Prometheus, earlier exemplars are not considered.
+    /// Compares this exemplar with `last`, the last exemplar of its series, by timestamp, value and labels. An exemplar
+    /// that isn't greater is out of order or a duplicate. As in Prometheus, the exemplars before `last` are not
+    /// considered.
     fn order(&self, last: &Self) -> Ordering {
         let value = |exemplar: &Self| f64::from_bits(exemplar.bits);
         let times = self.timestamp_ms.cmp(&last.timestamp_ms);
@@ -77,7 +78,7 @@ pub enum ExemplarVerdict {
     Disabled,
 }
 
-/// The exemplars of one tenant, oldest first.
+/// A ring buffer with the exemplars of one tenant, oldest first.
 #[derive(Clone, Debug, Default)]
 struct Ring {
     exemplars: VecDeque<StoredExemplar>,
@@ -131,7 +132,8 @@ pub struct Exemplars {
 }
 
 impl Exemplars {
-    /// Stores an exemplar if it follows the last of its series, and evicts the tenant's oldest ones beyond `max`.
+    /// Stores an exemplar if it sorts after the last exemplar of its series. If the tenant then has more than `max`
+    /// exemplars, evicts the oldest. A `max` of 0 disables exemplar storage.
     pub fn push(&mut self, tenant: &str, exemplar: StoredExemplar, max: u64) -> ExemplarVerdict {
         if max == 0 {
             return ExemplarVerdict::Disabled;
@@ -158,7 +160,7 @@ impl Exemplars {
             .flat_map(|ring| &ring.exemplars)
     }
 
-    /// Returns all exemplars, by tenant and in the order of the log.
+    /// Returns all exemplars, grouped by tenant. Each tenant's exemplars are in the order of the log.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &StoredExemplar)> {
         self.tenants
             .iter()

@@ -1,5 +1,5 @@
-//! Helpers that the encodings of rows, chunks and entries share: sets of ids, and a trailing little-endian CRC-32C of
-//! all preceding bytes.
+//! Helpers that the encodings of rows, chunks and entries share: sets of ids, and frames. A *frame* ends with a
+//! little-endian CRC-32C of all preceding bytes.
 
 use quorate_series::varint::{Reader, put_bytes};
 use roaring::RoaringBitmap;

@@ -22,8 +22,8 @@ const CODEC: u8 = 1;
 pub(crate) const COLUMN_CELLS: usize = 128 * 1024;
 /// The maximum number of cells (buckets, spans and custom bounds) of one histogram.
 pub const MAX_HISTOGRAM_CELLS: usize = 16 * 1024;
-/// The number of cells that every histogram counts as in addition to its own, for its count, zero count, sum and other
-/// overhead.
+/// The number of cells that are added to the size of every histogram, to account for its `count`, `zero_count`, `sum`
+/// and other overhead.
 const FIXED_CELLS: usize = 16;
 const _: () = assert!(FIXED_CELLS + MAX_HISTOGRAM_CELLS <= COLUMN_CELLS);
 
@@ -38,13 +38,13 @@ pub fn cells(histogram: &Histogram) -> usize {
         + histogram.custom_values.len()
 }
 
-/// Whether a histogram may be stored.
+/// Whether a histogram is small enough to be stored.
 #[inline]
 pub fn fits(histogram: &Histogram) -> bool {
     cells(histogram) - FIXED_CELLS <= MAX_HISTOGRAM_CELLS
 }
 
-/// Returns how many of the first histograms fit into one column, and at least 1.
+/// Returns how many histograms from the start of the slice fit into one column. The result is at least 1.
 pub fn column_len(histograms: &[Arc<Histogram>]) -> usize {
     let mut left = COLUMN_CELLS;
     let fitting = histograms.iter().take_while(|histogram| {
@@ -66,7 +66,8 @@ pub struct HistogramsEncoder {
 }
 
 impl HistogramsEncoder {
-    /// Appends the encoded column. The number of histograms, at least one, is not part of it.
+    /// Appends the encoded column. `histograms` must not be empty. The number of histograms is not encoded, so the
+    /// caller has to store it.
     pub fn encode(&mut self, histograms: &[Arc<Histogram>], out: &mut Vec<u8>) {
         let (layouts, layout_indexes) = layouts_of(histograms);
         out.push(CODEC);
@@ -144,7 +145,7 @@ fn put_layout(out: &mut Vec<u8>, layout: &Histogram) {
     }
 }
 
-/// Reads columns. It keeps its buffers.
+/// Decodes columns. It reuses its buffers from one column to the next.
 #[derive(Debug, Default)]
 pub struct HistogramsDecoder {
     values: ValuesDecoder,

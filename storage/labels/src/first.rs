@@ -1,4 +1,4 @@
-//! Keeps the first few series in the order of their labels, without building the labels of the others.
+//! Collects the few series whose labels sort first, without building the label sets of all other series.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,7 @@ impl<'a, 'p, F: Fn(u32) -> PairIter<'p>> FirstSeries<'a, F> {
         self.found.len() >= self.limit
     }
 
-    /// Adds a series if its labels are among those that sort first so far.
+    /// Adds a series if it is among the first `limit` of all series offered so far, in the order of their labels.
     pub(crate) fn offer(&mut self, id: u32) {
         if self.is_full() {
             let last = self.found.last_key_value();

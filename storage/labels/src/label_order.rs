@@ -1,4 +1,5 @@
-//! Sorts selected series and drops the labels that a query doesn't need, working on pair numbers instead of strings.
+//! Sorts selected series and drops the labels that a query doesn't need. Both work on the numbers of label pairs
+//! (`PairId`) instead of strings.
 
 use hashbrown::HashMap;
 use quorate_series::Labels;
@@ -10,9 +11,10 @@ use crate::pairs::{NameId, PairId, Pairs};
 
 /// A series to be put in order.
 struct Row {
-    /// The ranks of the series' first two pairs, which usually decide the order.
+    /// The ranks of the series' first two pairs, which usually decide the order. A pair's *rank* is its position among
+    /// the sorted pairs of all series to be sorted.
     head: u64,
-    /// The index at which the ranks of all the series' pairs begin.
+    /// The index at which the series' ranks begin in the list that all series share.
     first: usize,
     /// The index at which those ranks end.
     end: usize,
@@ -70,8 +72,8 @@ fn number_by_order(pairs: &Pairs, numbers: &mut [PairId]) {
 pub struct Reduced {
     names: SmallVec<NameId, 4>,
     numbers: HashMap<SmallVec<PairId, 4>, usize>,
-    /// The distinct reduced label sets, by number. The one at `last` is tried first, because the next series usually
-    /// belongs to the same target.
+    /// The distinct reduced label sets, indexed by their numbers. The set at the index `last`, which the previous
+    /// series had, is tried first, because the next series usually belongs to the same target.
     left: Vec<(SmallVec<PairId, 4>, Labels)>,
     last: usize,
 }
@@ -87,8 +89,8 @@ impl Reduced {
         }
     }
 
-    /// Returns the number and the reduced labels of a series with these pairs. Numbers are assigned in the order of
-    /// first use.
+    /// Reduces the labels of the series whose pairs are `of`. Returns the number of the reduced label set, and the set
+    /// itself. Distinct sets are numbered in the order of their first use.
     #[inline]
     pub fn labels(&mut self, pairs: &Pairs, of: PairIter<'_>) -> (usize, &Labels) {
         if !self.names.is_empty() || self.left.is_empty() {

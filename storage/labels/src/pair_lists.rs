@@ -15,7 +15,8 @@ struct Segment {
     ends: Vec<u32>,
 }
 
-/// The pairs of all series of a shard, in order of registration.
+/// The pairs of all series of a shard, in order of registration. A series' position in this order is called its *slot*
+/// here, which has nothing to do with the slots of the ring.
 #[derive(Debug, Default)]
 pub struct PairLists {
     segments: Vec<Segment>,
@@ -74,7 +75,7 @@ impl PairLists {
         PairIter(Reader::new(bytes.unwrap_or_default()))
     }
 
-    /// Bytes of memory.
+    /// Returns the memory that the lists take, in bytes.
     pub fn memory_bytes(&self) -> u64 {
         let bytes = |segment: &Segment| segment.bytes.capacity() + segment.ends.capacity() * 4;
         self.segments.iter().map(bytes).sum::<usize>() as u64

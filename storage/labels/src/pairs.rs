@@ -14,9 +14,10 @@ pub(crate) type PairId = u32;
 /// The number of a label name. Numbers are assigned in order of first use.
 pub(crate) type NameId = u32;
 
-/// The number of pairs in one block. A pair has at most 1 MiB, so offsets within a block always fit into 32 bits.
+/// The number of consecutive pairs that share a base offset in `Pairs::blocks`. A pair has at most 1 MiB, so offsets
+/// from that base always fit into 32 bits.
 const BLOCK_PAIRS: usize = 1024;
-/// The number of entries at which a block of a sorted list is split.
+/// The maximum number of entries in one block of a `Sorted` list. A full block is split.
 const BLOCK_MAX: usize = 512;
 
 #[derive(Debug)]
@@ -192,7 +193,7 @@ impl Pairs {
         Some(id)
     }
 
-    /// About how many bytes of memory all of this takes.
+    /// Returns the approximate memory of the pairs and their lookup tables, in bytes.
     pub fn memory_bytes(&self) -> u64 {
         let lists: usize = self.names.iter().map(|name| name.values.memory_bytes()).sum();
         let fixed = self.bytes.capacity()

@@ -34,7 +34,7 @@ fn without_highest(mut ids: RoaringBitmap) -> RoaringBitmap {
 #[derive(Debug, Default)]
 pub struct TenantIndex {
     all: RoaringBitmap,
-    /// The number of series that were retired since the index was built.
+    /// The number of series that were retired since the index was built. The postings still contain them.
     dead: u64,
     pairs: Pairs,
     /// The postings of each pair, indexed by its number.
@@ -96,8 +96,8 @@ impl TenantIndex {
         self.dead += before - self.all.len();
     }
 
-    /// Returns `ids`, or `None` if no restriction is needed because `ids` includes every series in the pairs and
-    /// postings.
+    /// Returns `ids` as the `within` argument of other methods. Returns `None` if no restriction is needed, because
+    /// `ids` includes every series in the postings.
     pub fn unless_all<'i>(&self, ids: &'i RoaringBitmap) -> Option<&'i RoaringBitmap> {
         (self.dead > 0 || ids.len() != self.all.len()).then_some(ids)
     }
@@ -130,7 +130,7 @@ impl TenantIndex {
     }
 
     /// Returns the values, in any order, that a label has on the series that are in `within` and that `wanted` accepts.
-    /// `wanted` is called for only a few series.
+    /// For each value, `wanted` is called only until it accepts a series with that value.
     pub fn values<'p>(
         &self,
         name: &str,
@@ -223,7 +223,7 @@ impl TenantIndex {
         candidates.unwrap_or_else(everything)
     }
 
-    /// Tests the label of each candidate.
+    /// Returns the series in `set` that pass `matcher`, by looking at the labels of each series.
     fn probe<'p>(
         &self,
         matcher: &Matcher,
@@ -278,7 +278,7 @@ impl TenantIndex {
         Postings::union(&passing, within)
     }
 
-    /// Whether a series has, or had, a label pair.
+    /// Whether any series has this label pair. Retired series count too, until the index is rebuilt.
     pub fn has_pair(&self, name: &str, value: &str) -> bool {
         self.pairs.find(name, value).is_some()
     }
@@ -357,8 +357,8 @@ impl TenantIndex {
         }
     }
 
-    /// Calls `visit` with the postings of each value that starts with `prefix` and passes the positive form of
-    /// `matcher`.
+    /// Calls `visit` with the postings of each value that starts with `prefix` and passes `matcher`. If the matcher is
+    /// negated, the negation is ignored.
     fn visit_with_prefix<'a>(
         &'a self,
         name: NameId,

@@ -8,7 +8,8 @@ use crate::limits::Limits;
 /// The grace period after a retention is shortened. During it, samples are only hidden and not removed, so that a
 /// mistake can be corrected. It applies from format level 6 on.
 pub const RETENTION_GRACE_MS: i64 = 3_600_000;
-/// The largest normal lag of the removal time behind the log's time. With a larger lag, the log's time may be wrong.
+/// The maximum time by which the removal time normally lags behind the log's time. With a larger lag, the log's time
+/// may be wrong.
 const MAX_NORMAL_DELAY_MS: i64 = 3_600_000;
 /// The longest time for which a watermark is *held*, that is, kept from advancing. A restore holds it for this long.
 const MAX_HOLD_MS: i64 = 24 * 3_600_000;
@@ -18,7 +19,8 @@ const MAX_HOLD_MS: i64 = 24 * 3_600_000;
 pub struct Clock {
     /// The log's time: the highest `now_ms` of all entries since the last [`Self::set_back`], Unix milliseconds.
     pub now_ms: i64,
-    /// The time by which samples are removed, at most `now_ms`. `None` until an entry of format level 7 sets it.
+    /// The removal time, which decides which expired samples are removed. It is at most `now_ms`, and is `None` until
+    /// an entry of format level 7 sets it.
     pub removal_ms: Option<i64>,
     /// The retention watermark: samples before this time are gone. Only [`Self::set_limits`] and [`Self::set_back`]
     /// move it back.
@@ -73,14 +75,15 @@ impl Clock {
         }
     }
 
-    /// Whether an entry of this time shows that the leaders' clocks were set back.
+    /// Whether an entry with the time `now_ms` shows that the leaders' clocks were set back. That is the case if it
+    /// lags more than `MAX_CLOCK_LAG_MS` behind the log's time. Always false until there is a removal time.
     pub fn is_set_back_by(&self, now_ms: i64) -> bool {
         self.removal_ms.is_some()
             && self.now_ms.saturating_sub(now_ms) > MAX_CLOCK_LAG_MS
             && !mutant!("log_time_stays_ahead")
     }
 
-    /// Sets the clock back to an earlier time. If the watermark goes back too, the caller has to delete what lies
+    /// Sets the clock back to an earlier time. If the watermark goes back too, the caller has to delete the samples
     /// before the old watermark.
     pub fn set_back(&mut self, now_ms: i64) {
         self.removal_ms = Some(self.expiry_ms().min(now_ms));
@@ -97,7 +100,7 @@ impl Clock {
         self.now_ms.saturating_add(MAX_HOLD_MS)
     }
 
-    /// Applies new limits. If the watermark goes back, the caller has to delete what lies before the old watermark.
+    /// Applies new limits. If the watermark goes back, the caller has to delete the samples before the old watermark.
     pub fn set_limits(&mut self, limits: Limits) {
         if limits.active_series {
             if self
@@ -122,13 +125,14 @@ impl Clock {
         self.expiry_ms().saturating_add(RETENTION_GRACE_MS)
     }
 
-    /// Returns the time before which samples are not read, though they may still be stored.
+    /// Returns the time before which samples are hidden from reads, though they may still be stored.
     pub fn visible_ms(&self) -> i64 {
         self.watermark_ms
             .max(self.now_ms.saturating_sub_unsigned(self.limits().retention_ms))
     }
 
-    /// Advances the log's time to that of an entry, and the watermark with it. Neither goes back.
+    /// Advances the log's time to `now_ms`, the time of an entry. The watermark advances too, unless it is held.
+    /// Neither goes back.
     pub fn advance(&mut self, now_ms: i64) {
         self.now_ms = self.now_ms.max(now_ms);
         if self.expiry_ms() < self.held_until_ms {

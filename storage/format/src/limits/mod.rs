@@ -25,7 +25,7 @@ pub struct Limits {
     /// The maximum number of a tenant's metric families whose metadata a shard keeps. Later families are dropped.
     pub max_metadata_per_shard: u64,
     /// The epoch of the quotas. If it is 0, tenants may have any number of series. Otherwise a tenant is limited by its
-    /// quota for this epoch, and may have no series without a quota.
+    /// quota for this epoch, and a tenant without such a quota can't register any series.
     pub quota_epoch: u64,
     /// Whether the shard follows format level 6: limits count active series, series end, the retention watermark can go
     /// back, and a shorter retention can be undone for a while. Once set, it stays set.

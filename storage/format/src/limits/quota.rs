@@ -62,7 +62,8 @@ impl HeldQuota {
         }
     }
 
-    /// Whether this quota has state that the meta group could not restore.
+    /// Whether this quota has state that only the shard knows, so that a repeated grant from the meta group would not
+    /// restore it.
     fn is_irreplaceable(&self) -> bool {
         self.returned > 0 || self.is_inherited
     }
@@ -88,7 +89,8 @@ impl Quotas {
         self.held(tenant, epoch).map(|held| held.series())
     }
 
-    /// How many series a tenant may have here.
+    /// Returns the limit for registering a tenant's series on this shard. There is no limit in epoch 0. In other
+    /// epochs, the limit is 0 for a tenant without a quota.
     pub fn max_series(&self, tenant: &str, epoch: u64) -> u64 {
         match epoch {
             0 => u64::MAX,
@@ -97,9 +99,9 @@ impl Quotas {
         }
     }
 
-    /// Applies a grant if it belongs to the current epoch. The first grant of an epoch is raised to the number of
-    /// `registered` series if it is lower, because the meta group has to count those series when it divides the limit
-    /// among the shards.
+    /// Applies a grant if it belongs to the current `epoch` and is higher than the earlier grants. The first grant of
+    /// an epoch is raised to at least `registered`, the number of series that the tenant already has on the shard. The
+    /// reason is that the meta group has to count those series when it divides the limit among the shards.
     pub fn set(&mut self, tenant: &str, quota: Quota, epoch: u64, registered: u64) {
         if quota.epoch == epoch
             && let Some(held) = self.held_or(tenant, HeldQuota::new(epoch, registered))
@@ -114,7 +116,7 @@ impl Quotas {
     }
 
     /// Gives back the part of a tenant's quota that its `active` series don't use, if `of_epoch` is the current
-    /// `epoch`. A tenant without a quota gets an inherited one for its active series.
+    /// `epoch`. A tenant without a quota gets an inherited quota that covers exactly its active series.
     pub fn give_back(&mut self, tenant: &str, of_epoch: u64, epoch: u64, active: u64) {
         let inherited = HeldQuota {
             is_inherited: true,
@@ -137,16 +139,17 @@ impl Quotas {
         (held.epoch == first.epoch).then_some(held)
     }
 
-    /// Enters an epoch, and forgets the quotas of other epochs, except irreplaceable quotas of later epochs. A leader
-    /// with outdated information may briefly take the shard back to an earlier epoch, and the record of what was
-    /// returned in the later epoch has to survive that.
+    /// Enters an epoch, and forgets the quotas of other epochs. Quotas of later epochs are kept if `is_irreplaceable`
+    /// is true for them. A leader with outdated information may briefly take the shard back to an earlier epoch, and
+    /// the shard must still know afterwards how much it has returned in the later epoch.
     pub fn enter(&mut self, epoch: u64) {
         self.by_tenant
             .retain(|_, held| held.epoch == epoch || (held.epoch > epoch && held.is_irreplaceable()));
     }
 
     /// Appends the encoded quotas. `with_returns` is the value of [`super::Limits::active_series`]. Until that flag is
-    /// set, no quota is returned, and the fields for returns are left out because earlier releases can't read them.
+    /// set, shards give no quota back, and the fields `returned` and `is_inherited` are left out because earlier
+    /// releases can't read them.
     pub fn encode(&self, with_returns: bool, out: &mut Vec<u8>) {
         put_u64(out, self.by_tenant.len() as u64);
         for (tenant, held) in &self.by_tenant {

@@ -1,4 +1,4 @@
-//! The retentions of individual tenants, which are shorter than the common one.
+//! The retentions of individual tenants, which are shorter than the common retention of the shard.
 //!
 //! The time before which a tenant's samples are hidden follows from the log's time and from the entries that set
 //! retentions, so all replicas agree on it. Hidden rows are removed when they are merged.
@@ -14,12 +14,12 @@ use crate::limits::clock::Clock;
 /// common retention.
 pub type TenantRetentions = BTreeMap<String, u64>;
 
-/// A tenant's own retention. Before format level 6, a removed retention stays with `retention_ms` set to `None`, so
-/// that the samples it hid stay hidden.
+/// A tenant's own retention. Below format level 6, this value is kept when the retention is removed, with
+/// `retention_ms` set to `None`, so that the samples it hid stay hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Own {
     retention_ms: Option<u64>,
-    /// The tenant's watermark when the retention was set.
+    /// A lower bound on the tenant's watermark. It is recorded when the retention is set or the watermark is held.
     floor_ms: i64,
     /// The watermark does not advance until this time, because the retention was shortened or `Retentions::hold` was
     /// called.
@@ -78,7 +78,7 @@ impl Retentions {
             .max(own.map_or(i64::MIN, |own| own.watermark_ms(clock.expiry_ms())))
     }
 
-    /// Returns the time before which a tenant's samples are not read, though they may still be stored.
+    /// Returns the time before which a tenant's samples are hidden from reads, though they may still be stored.
     pub fn visible_ms(&self, tenant: &str, clock: &Clock) -> i64 {
         let own = self.by_tenant.get(tenant);
         clock
@@ -122,7 +122,8 @@ impl Retentions {
             .unwrap_or(clock.watermark_ms)
     }
 
-    /// Returns the value of [`Clock::expiry_ms`] at which a tenant's watermark reaches `time_ms`.
+    /// Returns the value of [`Clock::expiry_ms`] at which a tenant's own retention moves its watermark to `time_ms`.
+    /// Returns `i64::MAX` if the tenant has no retention of its own.
     pub fn reaches(&self, tenant: &str, time_ms: i64) -> i64 {
         let own = self.by_tenant.get(tenant).unwrap_or(&Own::NONE);
         let reached_ms = own.retention_ms.map(|ms| time_ms.saturating_add_unsigned(ms));
