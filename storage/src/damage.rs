@@ -4,7 +4,7 @@ use quorate_damage::MayBeDamage;
 
 use crate::error::StorageError;
 
-/// The first damage that a reader of a replica has found. Selections hold a shared reference to the note, because they
+/// Holds the first damage that a reader of a replica has found. Selections share ownership of the note, because they
 /// outlive the call that created them.
 pub(crate) type DamageNote = quorate_damage::DamageNote<StorageError>;
 

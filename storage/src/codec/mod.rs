@@ -1,7 +1,7 @@
-//! Codecs of sealed data: whole columns of values or timestamps, encoded once and read often.
+//! Codecs for immutable columns of values or timestamps, which are encoded once and read often.
 //!
-//! [`values`] packs float columns, `histograms` those of native histograms, and [`ints`] the integer columns below both.
-//! Open chunks, which grow sample by sample, have their own codec in `chunk`.
+//! [`values`] packs float columns, and `histograms` packs columns of native histograms. Both build on [`ints`], which
+//! packs integer columns. Open chunks, which grow sample by sample, have their own codec in `chunk`.
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,8 @@
 //! Which days of a shard are in the archive. All of this state follows from the log, so it is the same on all replicas.
 //!
-//! Before a day is archived, an *opening entry* begins the archiving and *closes* the day, which accepts only backfill
-//! from then on. A *listing* then replaces the shard's whole content for the day by an item of the archive. So a
-//! listing is invalid if the day has received backfill since the listing was prepared.
+//! Archiving takes two log entries. The *opening entry* starts the archiving, and *closes* days: a closed day accepts
+//! only backfill. A later entry has a *listing* for each day, which replaces the shard's whole content for that day by
+//! an item of the archive. So a listing is invalid if the day has received backfill since the listing was prepared.
 
 use std::collections::BTreeMap;
 
@@ -51,7 +51,8 @@ pub(crate) fn window_of(day: i64) -> (i64, i64) {
     (start_ms, start_ms.saturating_add(BUCKET_MS - 1))
 }
 
-/// Returns a block without rows that spans a window, for checking tombstones against that window.
+/// Returns a block without rows whose time range is `min_ms` to `max_ms`. It serves to check tombstones against that
+/// range.
 pub(crate) fn spanning(number: u64, (min_ms, max_ms): (i64, i64)) -> Block {
     Block {
         min_ms,
@@ -69,8 +70,8 @@ pub(crate) fn block_of(day: &ArchivedDay) -> Block {
     }
 }
 
-/// Returns the latest time up to which days may be closed. A day stays open for one more day after its end, whatever an
-/// entry asks for.
+/// Returns the latest allowed value of `Archived::closed_ms`. A day stays open for one more day after its end, even if
+/// an opening entry asks to close it.
 fn latest_closed_ms(now_ms: i64) -> i64 {
     window_of(day_of(now_ms).saturating_sub(1)).0
 }
@@ -99,14 +100,16 @@ impl Archived {
         self.days.get(&day).map(|listed| listed.item)
     }
 
-    /// Applies the opening entry with this index. `now_ms` is the time by which samples expire.
+    /// Applies the opening entry with this index, which closes the days that have ended by `before_ms`. `now_ms` is the
+    /// time by which samples expire.
     pub(crate) fn open(&mut self, index: u64, before_ms: i64, now_ms: i64) {
         let wanted_ms = window_of(day_of(before_ms)).0.min(latest_closed_ms(now_ms));
         self.closed_ms = self.closed_ms.max(wanted_ms);
         self.void_listings(index);
     }
 
-    /// Reopens the days that a wrong clock has closed. Otherwise current samples would be refused.
+    /// Reopens the days that were closed only because the clock was ahead, after the clock was set back to `now_ms`.
+    /// Otherwise samples with the present time would be refused.
     pub(crate) fn set_back(&mut self, index: u64, now_ms: i64) {
         if self.closed_ms > latest_closed_ms(now_ms) {
             self.closed_ms = latest_closed_ms(now_ms);
@@ -146,8 +149,7 @@ impl Archived {
         });
     }
 
-    /// Lists a day unless the listing is invalid, and returns whether it did. `index` is the index of the listing's
-    /// entry.
+    /// Applies a listing if it is valid, and returns whether it was. `index` is the index of the listing's entry.
     pub(crate) fn list(&mut self, index: u64, listing: &Listing) -> bool {
         let is_unchanged = self
             .backfilled

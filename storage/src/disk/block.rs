@@ -19,7 +19,7 @@ impl Level {
     pub(super) const ALL: [Self; 3] = [Self::Flush, Self::Hours, Self::Bucket];
 }
 
-/// One immutable set of rows, whose samples lie in one bucket (`row_group::BUCKET_MS`).
+/// One immutable set of rows, whose samples lie in one bucket (see `BUCKET_MS`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Block {
     pub(crate) number: u64,

@@ -10,7 +10,8 @@ use crate::disk::rows::{self, CF_CHUNKS, Db, ReplicaKey, RowGroupKind, SeriesKey
 use crate::error::StorageError;
 use crate::index::metrics::Metrics;
 
-/// A range of rows. Once no meta row lists it, it is deleted when its last reader is done.
+/// A range of rows. After the meta row has stopped listing the range, the rows are deleted as soon as their last reader
+/// is done.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct RowRange {
     pub(crate) cf: &'static str,
@@ -18,7 +19,7 @@ pub(crate) struct RowRange {
     pub(crate) to: Vec<u8>,
 }
 
-/// The durable state as readers see it; holding it pins its rows.
+/// The durable state as readers see it. Its rows are not deleted while a reader holds it.
 #[derive(Clone, Debug)]
 pub(crate) struct Flushed {
     pub(crate) meta: Option<ShardMeta>,
@@ -30,7 +31,7 @@ pub(crate) struct Flushed {
     pub(crate) state: Option<Arc<RowRange>>,
     pub(crate) activity: Option<Arc<RowRange>>,
     pub(crate) exemplar_rows: Option<Arc<RowRange>>,
-    /// The metric numbers of the registered series that have been flushed.
+    /// The metric number (see `SeriesKey`) of each registered series that has been flushed.
     pub(crate) metrics: Arc<Metrics>,
 }
 

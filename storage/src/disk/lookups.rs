@@ -17,11 +17,11 @@ use crate::error::StorageError;
 
 /// The maximum size of the cached rows. Decoded columns are limited separately.
 const ROWS_BYTES_MAX: usize = 4 << 20;
-/// The fixed weight of a cached column, in addition to that of its values. It bounds the number of empty columns in the
-/// cache.
+/// The fixed weight of a cached column, in addition to that of its values. The *weight* is the measure by which the
+/// cache is limited, so this bounds the number of empty columns in the cache.
 const COLUMN_WEIGHT: usize = 16;
-/// The increasing distances within which a series' next column is searched. Short ones come first, because a search
-/// visits all columns in its time range.
+/// How far beyond a timestamp to search for a series' next column. The distances are tried in this order. Short ones
+/// come first, because a search visits all columns in its time range.
 const LOOK_AHEAD_MS: [u64; 3] = [60_000, 3_600_000, u64::MAX];
 
 /// The data that lookups search.

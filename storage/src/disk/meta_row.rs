@@ -20,7 +20,8 @@ use crate::limits::quota::Quotas;
 use crate::limits::retention::Retentions;
 
 const MAGIC: [u8; 3] = *b"QSM";
-/// The version before format level 6. The following versions append what level 6, level 7 and the archive need.
+/// The version of the row below format level 6. Versions 10, 11 and 12 append the fields for level 6, for level 7 and
+/// for the archive.
 const VERSION: u8 = 9;
 const VERSION_WITH_ENDED: u8 = 10;
 const VERSION_WITH_REMOVAL: u8 = 11;

@@ -102,8 +102,8 @@ pub(crate) fn files_of(db: &Db, range: &RowRange) -> Result<Vec<LiveFile>, rocks
     Ok(files)
 }
 
-/// Returns the status of a search in a range. Damage is ignored if no file overlaps the range, because it then lies
-/// outside of the range.
+/// Filters the `status` of a search in a range: an error that reports damage becomes `Ok` if no file overlaps the
+/// range, because the damage then lies outside of the range.
 ///
 /// RocksDB reads the first block of the next file to find out that a range is empty, so a damaged replica would
 /// otherwise keep its neighbor from being opened. Rows of samples and series are ingested as files, so a range without
@@ -138,7 +138,8 @@ pub(crate) fn approximate_bytes(db: &Db, shard: u32, range: &RowRange) -> Result
     Ok(sizes.into_iter().sum())
 }
 
-/// Deletes rows that the meta row does not list: leftovers of flushes and installs cut off by a crash.
+/// Deletes the rows that neither the meta row nor the staging row lists. They are left over from flushes and snapshot
+/// installations that a crash interrupted.
 pub(crate) fn delete_unlisted(
     db: &Db,
     key: ReplicaKey,

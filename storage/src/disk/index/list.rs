@@ -92,7 +92,7 @@ pub(crate) struct EndedState {
     /// Series that are completely deleted, but still in index blocks. Readers skip them until their blocks are
     /// rewritten.
     pub(crate) deleted: RoaringBitmap,
-    /// Ended series that are in no block yet, and still have rows of labels, states and activity.
+    /// Ended series that are in no index block yet, and still have rows of labels, states and activity.
     pub(crate) waiting: RoaringBitmap,
     pub(crate) since: SinceEnding,
 }

@@ -23,10 +23,10 @@ use crate::error::StorageError;
 
 pub(crate) const ALL_TIME: (i64, i64) = (i64::MIN, i64::MAX);
 /// The maximum number of a matcher's listed values that are looked up one by one, since each lookup reads a row. A
-/// matcher that lists more is tested against all values of its label instead.
+/// matcher that lists more values is evaluated by scanning the values of its label instead.
 const LOOKUPS_MAX: usize = 16;
-/// `POSTINGS_PER_SERIES` is the cost of reading the labels of one series, and `POSTINGS_PER_ROW` that of reading a
-/// series row. The unit is the cost of scanning one series in the postings.
+/// `POSTINGS_PER_SERIES` is the cost of reading the labels of one series, and `POSTINGS_PER_ROW` is the cost of reading
+/// one row of series. The unit is the cost of scanning one series in the postings.
 const POSTINGS_PER_SERIES: u64 = 64;
 const POSTINGS_PER_ROW: u64 = 1_024;
 
@@ -278,8 +278,8 @@ impl<'a> IndexBlockReader<'a> {
         Ok(())
     }
 
-    /// Returns the series that pass the matchers and whose row overlaps the window. Also returns the time bounds of all
-    /// series rows.
+    /// Returns the series that pass the matchers, leaving out the series rows whose time bounds don't overlap the
+    /// window. Also returns the time bounds of all series rows.
     fn matching(&self, selection: Selection<'_>) -> Result<(Positions, Vec<Bounds>), StorageError> {
         let row = self.get(&[KIND_BOUNDS])?;
         let mut reader = rows::open(&row).map_err(|detail| self.damaged(detail))?;

@@ -12,12 +12,13 @@ use crate::frame::{open_row, put_bitmap, seal, take_bitmap};
 use crate::head::series::SeriesTable;
 
 const VERSION: u8 = 1;
-/// The number of series in one series row.
+/// The number of series in one *series row*, which holds their ids, time bounds and labels.
 pub(super) const ROW_SERIES: u32 = 256;
-/// The average number of series in one hash row.
+/// The average number of series in one *hash row*, which maps the hashes of label sets to the positions of their
+/// series.
 const HASH_ROW_SERIES: u32 = 512;
 
-/// The first byte of a row's key within its block. Rows are written in this order.
+/// The kinds of rows. The kind is the first byte of a row's key within its block. Rows are written in this order.
 pub(super) const KIND_BOUNDS: u8 = b'B';
 pub(super) const KIND_HASHES: u8 = b'H';
 pub(super) const KIND_IDS: u8 = b'I';
@@ -176,7 +177,8 @@ pub(super) fn decode_ids(row: &[u8]) -> Result<RoaringBitmap, &'static str> {
     take_bitmap(&mut open(row)?).ok_or(MALFORMED)
 }
 
-/// Appends ascending positions as runs: the gap before each, and its length if that is more than one.
+/// Appends ascending positions as runs of consecutive positions. Each run is stored as the gap before it, followed by
+/// its length if that is more than one.
 pub(super) fn put_postings(out: &mut Vec<u8>, positions: &[u32]) {
     let mut next = 0;
     for run in positions.chunk_by(|a, b| a + 1 == *b) {
@@ -297,7 +299,8 @@ fn next_series(reader: &mut Reader<'_>, before: &EndedSeries) -> Option<EndedSer
 }
 
 impl RowLabels<'_> {
-    /// Replaces `out` by the canonical labels of a series of the row.
+    /// Replaces the content of `out` by the canonical labels of the row's series with the index `at`. Returns `None` if
+    /// the row is malformed or has no such series.
     pub(super) fn write(&mut self, at: usize, out: &mut Vec<u8>) -> Option<()> {
         if self.lists.is_empty() {
             for _ in 0..self.rest.varint()? {

@@ -13,7 +13,7 @@ use super::rows::{
 };
 use crate::error::StorageError;
 
-/// A postings row is closed before it exceeds this size. A single value with its series may be larger.
+/// The maximum size of a postings row. A row exceeds it only if a single value with its series is larger.
 const POSTINGS_ROW_BYTES: usize = 8 * 1024;
 
 /// A callback that takes a row and its key within the block.
@@ -103,7 +103,7 @@ struct Pairs<'l> {
 }
 
 impl<'l> Pairs<'l> {
-    /// Notes the pairs of the series of a series row, and encodes the row.
+    /// Records the label pairs of `series`, and returns these series encoded as the series row `number`.
     fn add_row(&mut self, number: u32, series: &'l [(EndedSeries, Labels)]) -> Vec<u8> {
         let first = number * ROW_SERIES;
         let mut of_row = Vec::new();

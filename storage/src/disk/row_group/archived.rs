@@ -13,9 +13,9 @@ use crate::disk::rows::{BLOCK_PREFIX_BYTES, KIND_TIMES};
 use crate::entry::ArchivedDay;
 use crate::error::StorageError;
 
-/// A scan requests this many frames together.
+/// The number of frames that a scan requests together.
 const SCAN_FRAMES: usize = 128;
-/// The maximum number of frames with a day's rows of timestamps that are prefetched. They are fetched speculatively,
+/// The maximum number of frames that are prefetched for a day's rows of timestamps. They are fetched speculatively,
 /// because the frames that a series needs are known only after its row groups are read.
 const MAX_TIMES_FRAMES: usize = 32;
 

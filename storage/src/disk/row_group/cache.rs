@@ -15,9 +15,9 @@ pub(super) struct TimesCache {
     key: ReplicaKey,
     budget: usize,
     kept: usize,
-    /// The cached rows, by block and row number.
+    /// The cached rows, keyed by block and row number.
     rows: HashMap<(u64, u64), Arc<TimesRow>>,
-    /// The decoded columns, by block and address (see `ROW_COLUMNS`).
+    /// The decoded columns, keyed by block and address (see `ROW_COLUMNS`).
     columns: HashMap<(u64, u64), Arc<[i64]>>,
 }
 
