@@ -1,12 +1,19 @@
 //! Column families and row keys.
 //!
-//! Every key starts with `shard u32 | replica u64`, big endian, so that the rows of one replica are one
-//! range. Row groups: `prefix | block u64 | 'S' or 'H' | metric u32 | series u64 | first timestamp`. Times
-//! rows: `prefix | block u64 | 'T' | row u64`. Label rows: `prefix | epoch u64 | 'L' | series u64`.
-//! State rows: `prefix | epoch u64 | 'T' | block u64 | row u64`. Activity rows: `prefix | epoch u64 |
-//! 'A' | block u64 | span`. Exemplar rows: `prefix | epoch u64 | 'X' | block u64 | row u64`. Rows of
-//! index blocks: `prefix | epoch u64 | 'I' | index block u64 | key within it`. Meta row: the prefix alone. Staging row:
-//! `prefix | 'S'`.
+//! Every key starts with the prefix `shard u32 | replica u64`, big endian, so that the rows of one replica are one
+//! range. The keys are:
+//!
+//! * Row groups: `prefix | block u64 | 'S' or 'H' | metric u32 | series u64 | first timestamp`.
+//! * Times rows: `prefix | block u64 | 'T' | row u64`.
+//! * Label rows: `prefix | epoch u64 | 'L' | series u64`.
+//! * State rows: `prefix | epoch u64 | 'T' | block u64 | row u64`.
+//! * Activity rows: `prefix | epoch u64 | 'A' | block u64 | span`.
+//! * Exemplar rows: `prefix | epoch u64 | 'X' | block u64 | row u64`.
+//! * Rows of index blocks: `prefix | epoch u64 | 'I' | index block u64 | key within it`.
+//! * Meta row: the prefix alone.
+//! * Staging row: `prefix | 'S'`.
+//!
+//! The `epoch` is `ShardMeta::epoch`, which changes when a snapshot is installed. It is not the epoch of the ring.
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBWithThreadMode, MultiThreaded,
@@ -178,7 +185,7 @@ impl ReplicaKey {
         key
     }
 
-    /// The key of a row of active series.
+    /// The key of the row that lists the series with samples in one span of activity.
     pub(crate) fn activity(self, epoch: u64, block: u64, span: i64) -> Vec<u8> {
         let mut key = self.epoch(epoch);
         key.push(KIND_ACTIVITY);
@@ -196,7 +203,8 @@ impl ReplicaKey {
     }
 }
 
-/// The sort key of a series on disk: its metric number, then its id.
+/// The sort key of a series on disk: its metric number, then its id. The metric number is a hash of the tenant and the
+/// metric name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SeriesKey {
     pub(crate) metric: u32,

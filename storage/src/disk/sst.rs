@@ -12,7 +12,7 @@ use crate::disk::flushed::cf;
 use crate::disk::rows::{Db, ReplicaKey, table_options};
 use crate::error::StorageError;
 
-/// The size at which a file is ingested. The next row then begins a new file.
+/// When a file has reached this size, it is ingested before the next row is written, and that row begins a new file.
 const FILE_BYTES_MAX: usize = 256 << 20;
 
 /// The replica that files are written for.
@@ -24,7 +24,7 @@ pub(crate) struct Destination<'a> {
     pub(crate) scratch_dir: &'a Path,
 }
 
-/// Rows of one column family, put in ascending order of their keys.
+/// A writer of SST files for one column family. Rows must be put in ascending order of their keys.
 pub(crate) struct SstFile {
     db: Arc<Db>,
     shard: u32,
@@ -142,8 +142,8 @@ fn options() -> &'static Options {
 }
 
 /// Returns options for an ingestion that doesn't fill the block cache. RocksDB reads the first and the last block of
-/// each file that it ingests. By default they stay in the cache, which then grows with every flush, by 37 MiB in the
-/// year of `make bench-year`.
+/// each file that it ingests. By default these blocks stay in the cache, which then grows with every flush: by 37 MiB
+/// over the year that `make bench-year` simulates.
 #[expect(unsafe_code, reason = "the rocksdb crate has no method for this option")]
 fn ingest_options() -> IngestExternalFileOptions {
     unsafe extern "C" {

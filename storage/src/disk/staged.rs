@@ -55,7 +55,8 @@ impl Digest {
     }
 }
 
-/// A hash of a block's times and counts. It says which blocks are worth comparing, without reading their rows.
+/// Returns a hash of a block's times and counts. Blocks with different fingerprints can't be equal, so their rows
+/// needn't be read and compared.
 pub(crate) fn fingerprint(block: &Block) -> u64 {
     let fields = [
         block.min_ms as u64,
@@ -71,7 +72,7 @@ pub(crate) fn fingerprint(block: &Block) -> u64 {
     xxh3_64(fields.map(u64::to_le_bytes).as_flattened())
 }
 
-/// The first rows of a block, or all of them.
+/// The rows that were received of one block: its first rows, or all of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StagedBlock {
     /// The [`fingerprint`] of the whole block.
@@ -88,7 +89,7 @@ pub(crate) struct Staged {
     pub(crate) first: u64,
     /// The log index of the snapshot that was received last.
     pub(crate) index: u64,
-    /// The staged blocks, by the offset of their numbers from `first`.
+    /// The staged blocks, keyed by their block number minus `first`.
     pub(crate) blocks: BTreeMap<u64, StagedBlock>,
 }
 
@@ -130,7 +131,8 @@ impl Staged {
         reader.is_empty().then_some(Self { first, index, blocks })
     }
 
-    /// Reads the row of a replica. A damaged one counts as missing, because the rows can be sent again.
+    /// Reads the staging row of a replica. A damaged row counts as missing, because the staged samples can be sent
+    /// again.
     pub(crate) fn load(db: &Db, key: ReplicaKey) -> Result<Option<Self>, StorageError> {
         let row = db
             .get_cf(&cf(db, key.shard, CF_SHARD_META)?, key.staging())
@@ -159,7 +161,7 @@ impl Staged {
         self.first + RESERVED_NUMBERS
     }
 
-    /// The rows of all reserved numbers.
+    /// Returns the range of the rows of all reserved block numbers.
     pub(crate) fn reserved(&self, key: ReplicaKey) -> RowRange {
         RowRange {
             cf: CF_CHUNKS,

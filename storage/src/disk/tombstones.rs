@@ -1,16 +1,18 @@
 //! Tombstones, which hide samples that are deleted but still in RocksDB.
 //!
 //! A deletion removes samples from memory at once. Flushed rows are immutable, so a tombstone hides their samples
-//! instead. It hides the samples of its series and window in all blocks whose numbers are below its *bound*, which are
-//! the blocks that are older than the deletion. Samples that are written later are in later blocks. The tombstone does
-//! not hide them, even at the same timestamps. Every reader of blocks asks [`Tombstones::over`].
+//! instead. It hides the samples of its series and time window in all blocks whose numbers are below its *bound*. These
+//! are the blocks that are older than the deletion. Samples that are written later are in later blocks, so the
+//! tombstone does not hide them, even at the same timestamps. Every reader of blocks asks [`Tombstones::over`] or
+//! `Tombstones::within`.
 //!
-//! A compaction leaves out hidden samples and gives the result a number above all bounds. If a deletion comes
-//! meanwhile, its bound is higher still, and it hides samples of the result too. A tombstone is dropped when every
-//! older block in its window is gone, or was found to hold nothing that it hides.
+//! A compaction leaves out hidden samples, and gives the new block a number above all bounds. If a deletion arrives
+//! during the compaction, its bound is higher still, so it hides samples of the new block too. A tombstone is dropped
+//! when every older block in its window is gone, or was found to hold nothing that the tombstone hides.
 //!
 //! Tombstones are the leaves of a few immutable trees, whose inner nodes record the series and the window that their
-//! leaves cover. So a copy shares nearly everything, and a reader visits only the tombstones of its series.
+//! leaves cover. So a clone shares nearly all memory with the original, and a reader visits only the tombstones of its
+//! series.
 
 use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
@@ -39,7 +41,8 @@ pub(crate) struct Tombstone {
 }
 
 impl Tombstone {
-    /// Returns a tombstone for all series below `next_id`. It can be recognized by the id 0, which no series has.
+    /// Returns a tombstone for all series with ids below `next_id`. Such a tombstone can be recognized because it
+    /// includes the id 0, which no series has.
     pub(crate) fn of_all_series(next_id: u64, (start_ms, end_ms): (i64, i64), before: u64) -> Self {
         let mut series = RoaringBitmap::new();
         // The cast is lossless, because ids fit in 32 bits (see `SERIES_MAX`).
@@ -241,7 +244,8 @@ impl Tombstones {
         list
     }
 
-    /// Adds a tombstone. If a recent one has the same window and bound, their series are merged instead.
+    /// Adds a tombstone. If a recent tombstone, which is not yet part of a larger tree, has the same window and bound,
+    /// the series are added to that tombstone instead.
     pub(crate) fn add(&mut self, mut tombstone: Tombstone) {
         let same = |node: &&mut Arc<Node>| node.height == 0 && node.covers.window() == tombstone.window();
         match self.trees.iter_mut().find(same) {
@@ -271,7 +275,7 @@ impl Tombstones {
         Arc::make_mut(&mut self.unaffected).insert(block, bound);
     }
 
-    /// Takes over the notes of `note_unaffected` from `later`, which is a newer version of these tombstones.
+    /// Copies what `note_unaffected` has recorded in `later`, which is a newer version of these tombstones.
     pub(crate) fn note_unaffected_of(&mut self, later: &Self) {
         self.unaffected = later.unaffected.clone();
     }
@@ -326,7 +330,7 @@ impl Tombstones {
             near.any(|(_, max_ms, bound)| *max_ms >= t.start_ms && *bound < t.before)
         };
         self.trees = self.trees.iter().filter_map(|t| t.filtered(&hides)).collect();
-        // Drop the notes of blocks that no longer exist. If no tombstone is left, drop all notes.
+        // Keep the entries of `unaffected` only for blocks that still exist, and only if any tombstone is left.
         let noted = |g: &Block| Some((g.number, *self.unaffected.get(&g.number)?));
         let noted = blocks.iter().filter_map(noted);
         self.unaffected = Arc::new(noted.filter(|_| !self.trees.is_empty()).collect());
@@ -348,7 +352,7 @@ impl Tombstones {
         self.trees.iter().map(|tree| tree.leaves).sum()
     }
 
-    /// Returns the approximate memory of the tombstones. Encoded, they take less.
+    /// Returns the approximate memory of the tombstones, in bytes. Their encoding is smaller than that.
     pub(crate) fn bytes(&self) -> u64 {
         self.trees.iter().map(|tree| tree.bytes).sum()
     }

@@ -1,5 +1,5 @@
 //! Memory for open chunks: chains of blocks that are allocated from pages, instead of a heap allocation for each
-//! series.
+//! series. In this module, *block* means a piece of memory.
 //!
 //! A chunk grows by adding a block, and is never reallocated. All series grow at about the same pace, so the smaller
 //! allocation that a reallocation frees would never be reused. A block begins with a link to the end of the previous
@@ -10,8 +10,8 @@ const BLOCK_WORDS: [u8; 8] = [2, 3, 3, 4, 8, 12, 16, 32];
 /// The unit of addresses in the arena. A link takes one cell, and a word two.
 type Cell = [u8; 4];
 const PAGE_CELLS: u32 = 1 << 14;
-/// The number of cells at which the arena counts as full. The addresses above it have room for more than the longest
-/// chunk.
+/// The number of cells at which the arena counts as full. It is below the end of the address space by more than the
+/// size of the longest chunk.
 const FULL_CELLS: u32 = u32::MAX - 4 * PAGE_CELLS;
 
 /// The end of a chain of blocks.
@@ -19,7 +19,7 @@ const FULL_CELLS: u32 = u32::MAX - 4 * PAGE_CELLS;
 pub(crate) struct Chain {
     /// The address after the last word.
     end: u32,
-    /// Words that the last block still has room for.
+    /// The number of words that the last block still has room for.
     room: u8,
     blocks: u8,
 }

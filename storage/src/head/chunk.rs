@@ -1,10 +1,11 @@
-//! Chunks: up to [`SAMPLES_MAX`] samples of one series, append-only while open.
+//! Chunks: up to [`SAMPLES_MAX`] samples of one series. Samples can be appended to an *open* chunk, and a *sealed*
+//! chunk is immutable.
 //!
-//! Sealed bytes: `codec varint(count) zigzag(first timestamp) bits crc32c`. Codec 1 is an XOR codec in
-//! the manner of Gorilla, most significant bit first. The first value is 64 raw bits. Then, per sample:
-//! - timestamp: the change of the distance to the previous one, zigzag coded: `0` for none, `10` + 8,
-//!   `110` + 14, `1110` + 20 or `1111` + 64 bits (the first distance counts as a change from 0);
-//! - value: XOR with the previous one: `0` for none, `10` + the bits of the last window, or `11` +
+//! A sealed chunk has the bytes `codec varint(count) zigzag(first timestamp) bits crc32c`. Codec 1 is an XOR codec in
+//! the manner of Gorilla, most significant bit first. The first value is 64 raw bits. Then each sample has:
+//! - its timestamp, as a zigzag-coded delta of deltas: `0` if that is zero, or `10` + 8 bits, `110` + 14 bits, `1110` +
+//!   20 bits or `1111` + 64 bits (the delta before the first one counts as 0);
+//! - its value, as the XOR with the previous value: `0` if that is zero, `10` + the bits of the last window, or `11` +
 //!   6 bits leading zeros + 6 bits (length − 1) + the bits of a new window.
 //!
 //! A *window* is the range of bits of the XOR that is stored. All bits outside of it are zero.
@@ -23,7 +24,7 @@ pub(crate) const SAMPLES_MAX: usize = 240;
 const CODEC_XOR: u8 = 1;
 /// A window that is this many bits wider than needed is replaced, even though the value would fit into it.
 const WINDOW_SLACK_BITS: u32 = 14;
-/// Bytes of the first timestamp before an open chunk's bits.
+/// The number of bytes that the first timestamp takes at the start of an open chunk.
 const FIRST_BYTES: usize = 8;
 /// Stands for "no window yet".
 const NO_WINDOW: u8 = 64;

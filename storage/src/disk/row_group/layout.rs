@@ -81,7 +81,8 @@ pub(crate) struct Column {
 pub(crate) struct RowGroup {
     bytes: Vec<u8>,
     columns: Vec<Column>,
-    /// The end of each stretch of columns in which the series ids ascend, as they do within one metric.
+    /// The end of each stretch of columns in which the series ids ascend. The ids ascend within one metric, and may
+    /// drop where the next metric begins.
     ends: Vec<usize>,
 }
 
@@ -103,7 +104,8 @@ impl RowGroup {
         &self.columns
     }
 
-    /// The columns of a series, and whether another series follows them.
+    /// Returns the columns of a series, and whether the columns of another series follow them. If the series has no
+    /// column here, returns an empty slice and `false`.
     pub(super) fn columns_of(&self, series: u64) -> (&[Column], bool) {
         let mut from = 0;
         for end in &self.ends {

@@ -2,8 +2,8 @@
 //!
 //! A block is an immutable set of RocksDB rows. A *column* holds consecutive values of one series. A *row group* is one
 //! row with up to [`ROW_GROUP_COLUMNS`] such columns, ordered by metric, series and time, so that the series of one
-//! metric are adjacent across all targets. *Times rows* hold the columns of timestamps. Equal ones are stored once,
-//! however many series use them. The series of a target are scraped together, so they share their timestamps.
+//! metric are adjacent across all targets. *Times rows* hold the columns of timestamps. Equal columns of timestamps are
+//! stored once, however many series use them. This is common, because the series of a target are scraped together.
 
 mod archived;
 mod cache;
@@ -33,8 +33,8 @@ const ROW_BYTES: usize = 32 * 1024;
 /// The maximum number of samples in one column.
 const COLUMN_SAMPLES: usize = 2048;
 
-/// Returns the number by which series are ordered on disk, a hash of the tenant and the metric name. A collision only
-/// interleaves the series of two metrics.
+/// Returns the *metric number* of a series, by which series are ordered on disk. It is a hash of the tenant and the
+/// metric name. A collision only interleaves the series of two metrics.
 pub(crate) fn metric_number(tenant: &str, labels: &Labels) -> u32 {
     let mut hasher = Xxh3::new();
     hasher.update(tenant.as_bytes());

@@ -18,7 +18,7 @@ use crate::disk::tombstones::Mask;
 use crate::error::StorageError;
 use crate::head::histogram_chunk::HistogramWindow;
 
-/// Samples to read: an inclusive window, without what is deleted.
+/// The samples to read: those in an inclusive time window that `mask` doesn't hide.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Window<'a> {
     pub(crate) start_ms: i64,
@@ -35,7 +35,7 @@ pub(crate) struct RowGroupReader {
     /// The maximum size of the cached row groups, in bytes.
     budget: usize,
     kept: usize,
-    /// The cached row groups, by block and kind.
+    /// The cached row groups, keyed by block and kind.
     row_groups: HashMap<(u64, RowGroupKind), BTreeMap<RowGroupKey, Arc<RowGroup>>>,
     times: TimesCache,
     decoder: ValuesDecoder,

@@ -15,8 +15,8 @@ const VERSION: u8 = 1;
 /// The maximum number of columns in one row. A column's address is its row's number times this,
 /// plus its index in the row.
 pub(crate) const ROW_COLUMNS: u64 = 256;
-/// The maximum size of the columns that are remembered in order to find equal ones. Beyond it, equal columns are stored
-/// again.
+/// The maximum total size of the columns that are remembered in order to detect duplicates. When it is exceeded, all
+/// columns are forgotten, so a later duplicate of one of them is stored again.
 const KNOWN_BYTES: usize = 64 << 20;
 /// The approximate memory of a remembered column, not counting its bytes.
 const KNOWN_ENTRY_BYTES: usize = 80;
@@ -33,8 +33,8 @@ type PlacedColumn = (u64, Box<[u8]>);
 /// Assigns addresses to timestamp columns. Equal columns share an address.
 #[derive(Default)]
 pub(super) struct TimesBuilder {
-    /// The remembered columns, by length and hash. They are kept encoded, so that a day's columns of many thousand
-    /// targets fit within `KNOWN_BYTES`.
+    /// The remembered columns with their addresses, keyed by length and hash. They are kept encoded, so that a day's
+    /// columns of many thousand targets fit within `KNOWN_BYTES`.
     known: HashMap<(usize, u64), PlacedColumn>,
     known_bytes: usize,
     /// The last address that was returned, and its timestamps. Adjacent series usually share them.
@@ -55,7 +55,8 @@ impl TimesBuilder {
         }
         let key = (timestamps.len(), hash(timestamps));
         self.last.1.clear();
-        // A different column with the same hash replaces the remembered one.
+        // Compare the timestamps too, because hashes can collide. After a collision, the new column replaces the
+        // remembered one.
         if let Some((address, known)) = self.known.get(&key)
             && ints::decode_all(known, timestamps.len(), &mut self.last.1).is_ok()
             && self.last.1 == timestamps

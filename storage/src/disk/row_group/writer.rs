@@ -19,9 +19,9 @@ use crate::error::StorageError;
 /// Rows of timestamps are buffered in memory up to this size, so that they can be appended to the file of the row
 /// groups. If they exceed it, they get a file of their own.
 const WAITING_BYTES: usize = 4 << 20;
-/// The window lengths by which long series are split. If a series has too many samples for one column, its columns end
-/// at multiples of one of these lengths. So series that began at different times still share their columns of
-/// timestamps.
+/// The lengths of the time windows into which long series are split. If a series has too many samples for one column,
+/// its columns end at multiples of one of these lengths. So series that began at different times still share their
+/// columns of timestamps.
 const WINDOWS_MS: [i64; 14] = [
     BUCKET_MS,
     BUCKET_MS / 2,
@@ -71,7 +71,8 @@ impl RowGroups {
         }
     }
 
-    /// Writes the open row group, and returns whether there was one.
+    /// Writes the open row group, and returns whether there was one. `lost` skips the write, and is set only by a
+    /// planted bug.
     fn close(&mut self, lost: bool) -> Result<bool, StorageError> {
         if self.open.is_empty() {
             return Ok(false);
@@ -178,7 +179,8 @@ impl BlockWriter {
         Ok(())
     }
 
-    /// Accounts for a new column, and returns the address of its timestamps.
+    /// Starts a new column: adds it to the block's statistics, stores its timestamps, and returns their address.
+    /// Returns `None` if `timestamps` is empty.
     fn begin(
         &mut self,
         kind: RowGroupKind,
