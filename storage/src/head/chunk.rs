@@ -49,11 +49,11 @@ pub(crate) struct Chunk {
     pub(crate) bytes: Arc<[u8]>,
 }
 
-/// The chunk that a series' next sample goes to. Its first timestamp and then its bits are a chain of the shard's
-/// [`Arena`]. The previous sample is kept by the caller.
+/// The chunk that a series' next sample goes to. Its first timestamp, followed by its bits, is stored in a chain of the
+/// shard's [`Arena`]. The caller keeps the last appended sample, and passes it in where it is needed.
 ///
-/// Most series repeat one value at a fixed interval. While a chunk is such a *run*, it has no chain: `word` is the
-/// value, and the timestamps follow from the last one.
+/// Most series repeat one value at a fixed interval. Such a chunk is called a *run*, and has no chain: `word` holds the
+/// value, and the timestamps are computed from the last timestamp, `delta` and `count`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenChunk {
     pub(super) chain: Chain,
@@ -62,7 +62,7 @@ pub(crate) struct OpenChunk {
     word: u64,
     /// The number of bits in `word`, which is less than 64.
     word_bits: u8,
-    /// The last distance between timestamps, milliseconds.
+    /// The time between the last two samples, in milliseconds.
     delta: u32,
     count: u8,
     window_leading: u8,
@@ -179,8 +179,8 @@ impl OpenChunk {
         }
     }
 
-    /// Returns the code of a new distance between timestamps, in at most 32 bits. If the code is longer, its leading
-    /// bits are written to the chunk here.
+    /// Returns the code of a changed time between samples, in at most 32 bits. If the full code is longer, this
+    /// function writes its leading bits to the chunk, and returns only the last 32.
     #[inline]
     fn time_code(&mut self, arena: &mut Arena, delta: u32) -> Code {
         let coded = zigzag(i64::from(delta) - i64::from(self.delta));
@@ -232,8 +232,8 @@ impl OpenChunk {
         }
     }
 
-    /// Seals the samples into a `Chunk`, and empties this one. There must be at least one sample. `last_ms` is the last
-    /// timestamp that was appended.
+    /// Moves the samples into a sealed `Chunk`, and leaves `self` empty. There must be at least one sample. `last_ms`
+    /// is the last timestamp that was appended.
     pub(crate) fn seal(&mut self, arena: &mut Arena, last_ms: i64) -> Chunk {
         if self.chain.is_empty() {
             self.encode_run(arena, last_ms);
@@ -349,8 +349,8 @@ impl OpenCopy {
     }
 }
 
-/// For the timestamp codes that begin with one, two and three ones: the length of the prefix, and the length of the
-/// change, in bits.
+/// The timestamp codes with the prefixes `10`, `110` and `1110`: for each, the number of bits in the prefix and in the
+/// delta of deltas that follows.
 const TIME_CODES: [(u32, u32); 3] = [(2, 8), (3, 14), (4, 20)];
 
 /// Encodes samples in ascending time order into as few chunks as needed.
@@ -418,7 +418,7 @@ fn decode_xor(
     let mut left = count.saturating_sub(1);
     while left > 0 {
         let word = bits.peek();
-        // Each pair of zero bits is a sample with the same distance and the same value as the previous one.
+        // Each pair of zero bits is a sample that repeats the previous interval and the previous value.
         if word >> 62 == 0 {
             let repeats = left.min((word | 0xff).leading_zeros() as usize / 2);
             bits.skip(2 * repeats as u32)?;

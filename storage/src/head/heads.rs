@@ -1,5 +1,5 @@
 //! The per-series data that writes and selections look up by id, stored in pages. A page whose series are all retired
-//! takes no memory.
+//! takes no memory. Here *retired* means removed from memory, as in `SeriesTable`.
 
 use crate::head::Head;
 
@@ -126,7 +126,7 @@ impl Heads {
             .filter(|(_, head)| !head.is_retired())
     }
 
-    /// Bytes of memory, without those of samples.
+    /// Returns the memory of the pages in bytes, not counting the samples of the heads.
     pub(crate) fn memory_bytes(&self) -> u64 {
         let of = |page: &Page| {
             size_of::<Page>() + page.heads.capacity() * size_of::<Head>() + page.oldest_ms.capacity() * 8

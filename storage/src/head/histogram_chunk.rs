@@ -32,8 +32,8 @@ pub(crate) struct HistogramWindow {
 }
 
 impl HistogramWindow {
-    /// Adds a histogram that lies in the inclusive window. An earlier one may become the `lead`, and a later one is
-    /// ignored.
+    /// Adds `sample` if it lies in the inclusive window. A sample before the window becomes the `lead` if it is the
+    /// latest such sample so far. A sample after the window is ignored.
     pub(crate) fn take(&mut self, start_ms: i64, end_ms: i64, sample: HistogramSample) {
         let t = sample.0;
         if t >= start_ms {

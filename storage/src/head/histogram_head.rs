@@ -12,7 +12,8 @@ use quorate_series::{Histogram, histogram::HistogramDecodeError};
 use crate::head::chunk::{Chunk, ChunkError};
 use crate::head::histogram_chunk::{self, HistogramSample, HistogramWindow};
 
-/// The number of histograms that are kept individually encoded before they are sealed into a chunk.
+/// The maximum number of *open* histograms, which are encoded one by one. When another one arrives, they are sealed
+/// into a chunk.
 const OPEN_MAX: usize = 60;
 /// The memory of an encoded histogram besides its bytes.
 const OVERHEAD: usize = 48;
@@ -41,7 +42,7 @@ impl HistogramHead {
         Ok(())
     }
 
-    /// Adds a histogram whose timestamp is not present.
+    /// Adds a histogram that arrived out of order. The head must not have a sample with its timestamp yet.
     pub(crate) fn insert_late(&mut self, timestamp_ms: i64, encoded: &[u8]) {
         self.late.insert(timestamp_ms, encoded.into());
     }
@@ -129,7 +130,7 @@ impl HistogramCopy {
         (chunks + encoded) as u64
     }
 
-    /// Adds the histograms to those of a window, which is inclusive.
+    /// Decodes the histograms, and adds those in the inclusive window to `out`.
     pub(crate) fn decode(
         &self,
         start_ms: i64,

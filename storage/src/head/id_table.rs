@@ -1,7 +1,7 @@
 //! Finds the id of a series by the hash of its labels.
 //!
-//! This is not a general hash table, because most lookups miss the CPU caches: here a lookup reads one cache line,
-//! which can be prefetched. Ids are never removed. The table is rebuilt instead.
+//! A general hash table isn't used, because most lookups miss the CPU caches. In this table a lookup usually reads one
+//! cache line, which can be prefetched. Ids are never removed. The table is rebuilt instead.
 
 use crate::head::arena::prefetch;
 
@@ -77,7 +77,8 @@ impl IdTable {
         true
     }
 
-    /// Rebuilds the table from these `count` hashes and ids, with room for as many more.
+    /// Replaces the table by one with the pairs of hash and id in `series`. `count` is the number of pairs, and the new
+    /// table has room for twice that number.
     pub(super) fn replace(&mut self, count: usize, series: impl Iterator<Item = (u32, u32)>) {
         *self = Self::default();
         self.buckets = vec![Bucket::default(); (2 * count).div_ceil(FULL_IDS)];

@@ -33,7 +33,7 @@ pub(crate) struct Head {
 
 const _: () = assert!(size_of::<Head>() <= 56);
 
-/// Head data that most series lack.
+/// The parts of a head that most series don't need.
 #[derive(Debug, Default)]
 struct Rest {
     sealed: Vec<Chunk>,
@@ -45,7 +45,8 @@ struct Rest {
 
 /// The value of `tenant` in the head of a retired series.
 const NO_TENANT: u32 = u32::MAX;
-/// A flag in the `tenant` of a head whose series has ended, so that no write finds it.
+/// A flag in `Head::tenant` that marks an ended series. With the flag the number matches no tenant, so that no write
+/// finds the series.
 pub(crate) const ENDED: u32 = 1 << 31;
 
 impl Head {
@@ -131,12 +132,12 @@ impl Head {
         self.rest.as_ref()?.histograms.as_deref()
     }
 
-    /// Adds an encoded histogram at a time that no sample has.
+    /// Adds an encoded histogram that arrived out of order. The series must not have a sample with this timestamp yet.
     pub(crate) fn insert_late_histogram(&mut self, timestamp_ms: i64, encoded: &[u8]) {
         self.histograms_mut().insert_late(timestamp_ms, encoded);
     }
 
-    /// Adds a sample whose timestamp is not present and not the newest.
+    /// Adds a float that arrived out of order. The series must not have a sample with this timestamp yet.
     pub(crate) fn insert_late(&mut self, timestamp_ms: i64, bits: u64) {
         self.rest.get_or_insert_default().late.insert(timestamp_ms, bits);
     }
@@ -182,7 +183,7 @@ impl Head {
         }
     }
 
-    /// Empties the head into chunks.
+    /// Returns all samples as sealed chunks, and leaves the head empty.
     pub(crate) fn take(&mut self, arena: &mut Arena) -> Result<HeadChunks, ChunkError> {
         let mut rest = self.rest.take().map(|rest| *rest).unwrap_or_default();
         let histograms = match rest.histograms.take() {
@@ -250,7 +251,7 @@ impl Head {
     }
 }
 
-/// What a head held. The chunks of a kind are disjoint and in time order.
+/// The samples that were taken out of a head. In each of the two lists, the chunks are disjoint and in time order.
 #[derive(Debug, Default)]
 pub(crate) struct HeadChunks {
     pub(crate) floats: Vec<Chunk>,
@@ -315,7 +316,8 @@ impl HeadCopy {
         Ok(())
     }
 
-    /// Appends the floats in an inclusive window. Returns whether each was later than the sample before it.
+    /// Appends the floats in an inclusive window to `out`. Returns whether the order of time was kept, that is, whether
+    /// each float was later than the sample before it in `out`.
     pub(crate) fn append_floats(
         &self,
         window_ms: (i64, i64),

@@ -17,11 +17,12 @@ use crate::index::postings::TenantIndex;
 /// The maximum number of series that a shard ever registers, whatever its limits say, because postings hold 32-bit ids.
 pub(crate) const SERIES_MAX: u64 = u32::MAX as u64 - 1;
 
-/// The index is rebuilt once this many series were retired since the last rebuild, and their number is at least a
-/// quarter of the live series.
+/// The minimum number of retired series that triggers a rebuild of the index. Their number must also be at least a
+/// quarter of the number of live series.
 const REBUILD_MIN: u64 = 1024;
 
-/// The bucket in the hash table is prefetched this many series ahead.
+/// While a series is looked up, the hash table's bucket is prefetched for the series that comes this many positions
+/// later.
 const LOOK_AHEAD: usize = 4;
 
 /// The chunks of several series, by ascending id. The chunks of each series are disjoint and in time order.
@@ -44,8 +45,9 @@ struct Tenant {
     index: TenantIndex,
 }
 
-/// All series of a shard that are in memory. Ids start at 1 and are assigned in order. A series is *retired* when it is
-/// removed from the table, and its id is never reused.
+/// All series of a shard that are in memory. Ids start at 1 and are assigned in order. Here a series counts as
+/// *retired* as soon as it is removed from the table, even if it is an ended series that lives on in an index block.
+/// Its id is never reused.
 ///
 /// The data is stored in columns: heads for applying samples, pairs for the labels, and a hash table for finding ids.
 #[derive(Debug, Default)]
@@ -107,7 +109,7 @@ impl SeriesTable {
         self.ended_ms
     }
 
-    /// Hides series from writes. Their labels can be registered again.
+    /// Marks series as ended, which hides them from writes. Their labels can then be registered again under new ids.
     pub(crate) fn end<I: IntoIterator<Item = u32>>(&mut self, ids: I) {
         for id in ids {
             if let Some((head, _)) = self.head_mut(id.into()) {
@@ -199,7 +201,7 @@ impl SeriesTable {
         self.tenants.get(tenant as usize).map(|tenant| &tenant.index)
     }
 
-    /// The index of a tenant that has series, by its name.
+    /// Returns the index of the tenant with this name, or `None` if the tenant has had no series here.
     pub(crate) fn index_of(&self, tenant: &str) -> Option<&TenantIndex> {
         self.index(self.tenant(tenant)?)
     }
@@ -376,8 +378,9 @@ impl SeriesTable {
     }
 
     /// Returns the ids of series by their canonical label bytes, and registers those that are new. `admit` is called
-    /// for each series with its index in `series` and the id that it has or would get. If `admit` refuses, the result
-    /// for that series is `None`. Fails if some bytes are not canonical.
+    /// for each series with its index in `series` and the id that it has or would get. The result for a series is
+    /// `None` if `admit` refuses it, or if the series is new and the table is full. Fails if the bytes of a new series
+    /// are not canonical.
     pub(crate) fn find_or_register(
         &mut self,
         tenant: &str,
@@ -470,7 +473,7 @@ impl SeriesTable {
             labels.clear();
             old.index.write_labels(self.pairs.get(slot), &mut labels);
             pairs.skip_to(slot);
-            // Neither call can fail, because there are fewer pairs than before.
+            // Neither `intern` nor `push` can fail, because there are no more pairs than before.
             if let Some(numbers) = new.intern(labels::canonical_pairs(&labels)) {
                 let _ = pairs.push(numbers);
             }

@@ -23,8 +23,8 @@ use roaring::{MultiOps, RoaringBitmap};
 use crate::frame::{open_row, put_bitmap, seal, take_bitmap};
 
 const SPAN_BITS: u32 = 23;
-/// How much time a span covers, in milliseconds: 2 h 20 min. A power of two, so that apply can tell from
-/// two timestamps whether they lie in one span.
+/// The length of a span in milliseconds, which is about 2 h 20 min. It is a power of two, so that a shift is enough to
+/// check whether two timestamps lie in the same span.
 pub const ACTIVITY_SPAN_MS: i64 = 1 << SPAN_BITS;
 const VERSION: u8 = 1;
 
@@ -44,7 +44,7 @@ pub(crate) fn span_of(ms: i64) -> i64 {
 struct Span {
     /// The ids of the series, shared with flushes that are writing them.
     ids: Arc<RoaringBitmap>,
-    /// Whether the ids have changed since the span was last packed.
+    /// Whether the ids have changed since `Activity::pack` last compressed them.
     grew: bool,
 }
 
@@ -175,7 +175,8 @@ impl Activity {
         }
     }
 
-    /// Drops the spans that end before a time. If there were any, returns the series that are in no later span.
+    /// Drops the spans that end before `watermark_ms`, and returns their series that are in no remaining span. Returns
+    /// `None` if no span was dropped.
     pub(crate) fn drop_before(&mut self, watermark_ms: i64) -> Option<RoaringBitmap> {
         let first = span_of(watermark_ms);
         let (oldest, _) = self.spans.first_key_value()?;
@@ -188,7 +189,8 @@ impl Activity {
         Some(gone - self.live())
     }
 
-    /// Removes series from the spans that end before a time. Returns those that are in no later span.
+    /// Removes the series in `ids` from the spans that end before `watermark_ms`. Returns those of them that are in no
+    /// later span.
     pub(crate) fn drop_of(&mut self, ids: &RoaringBitmap, watermark_ms: i64) -> RoaringBitmap {
         let first = span_of(watermark_ms);
         self.spans.retain(|number, span| {

@@ -50,7 +50,7 @@ impl Metrics {
         page.numbers[at] = number;
     }
 
-    /// Takes a series away.
+    /// Removes a series, and frees its page if that is then empty.
     pub(crate) fn remove(&mut self, series: u64) {
         let Some((number, at)) = position_of(series) else {
             return;

@@ -83,7 +83,8 @@ impl ArchivedView {
         !series.listed_days(&self.days).is_empty()
     }
 
-    /// Notes a series of the selection.
+    /// Records that a series belongs to the selection, so that its frames are prefetched with the first read. Ignores a
+    /// series whose time range overlaps none of the days.
     pub(super) fn select(&self, series: ArchiveLookup) {
         if self.may_have(&series) {
             self.selected.lock().push(series);

@@ -15,7 +15,8 @@ use crate::read::select::{SelectLimits, SelectedSeries};
 use crate::read::starts::{self, hidden_start_labels};
 use crate::shard::{Shard, State};
 
-/// Series by their labels, in the order in which they were found.
+/// The selected series, in the order in which they were found. Ids that have the same labels are joined into one
+/// series.
 struct Joined<'l> {
     indexes: HashMap<Labels, usize>,
     series: Vec<SelectedSeries>,
