@@ -80,7 +80,7 @@ impl<'l> Joined<'l> {
             series.sort_unstable_by(|a, b| a.labels.cmp(&b.labels));
             return series;
         };
-        // Series that are left with the same labels share them.
+        // Reduce each label set to `names`. Series whose reduced labels are equal share one `Labels`.
         let mut shared: HashMap<Vec<u8>, Labels> = HashMap::new();
         let mut left = Vec::new();
         for one in &mut series {
@@ -132,7 +132,7 @@ impl Shard {
         })
     }
 
-    /// Adds the series in index blocks.
+    /// Completes a selection without the lock: adds the series in index blocks, and returns all series.
     pub(super) fn finish_joined(
         &self,
         begun: Begun<'_>,

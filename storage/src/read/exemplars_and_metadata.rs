@@ -85,7 +85,7 @@ impl Shard {
     }
 }
 
-/// The labels of a series of a tenant; `None` once it is retired.
+/// Returns the labels of a series. Returns `None` if the series is no longer in memory, or belongs to another tenant.
 pub(crate) fn series_labels(state: &State, tenant: &str, id: u64) -> Option<Labels> {
     let number = state.table.tenant_of(id)?;
     (state.table.tenant_name(number) == tenant).then(|| state.table.labels(id))?

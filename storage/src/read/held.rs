@@ -29,12 +29,14 @@ const READER_BYTES_MAX: usize = 16 << 20;
 /// The data that a selection copies for one series. It is kept small, because instant queries select very many series.
 #[derive(Clone, Debug)]
 pub(super) enum Held {
-    /// Only the newest sample, because the query needs no more, and the number of series that it represents.
+    /// Only the newest sample, because the query needs no more. The second field is the number of series that this
+    /// value represents, which is more than 1 only if the query just counts series.
     Newest(Sample, u32),
     Window(Box<SeriesWindow>),
     /// The series, and the hidden series that holds the start timestamps of its samples.
     WithStarts(Box<[Held; 2]>),
-    /// A series that ended and was registered again. It has one *part* for each of its ids.
+    /// A series that ended and was registered again. The list has one element, called a *part* in this file, for each
+    /// of the series' ids.
     #[expect(clippy::box_collection, reason = "a vector would make every `Held` larger")]
     Joined(Box<Vec<Held>>),
 }
@@ -43,7 +45,8 @@ pub(super) enum Held {
 #[derive(Clone, Debug)]
 pub(super) struct SeriesWindow {
     id: u64,
-    /// The sort key of the series, or `None` if nothing of it was flushed or archived.
+    /// The sort key of the series on disk. It is `None` if the series was never flushed and the window has no archived
+    /// days.
     key: Option<SeriesKey>,
     /// The lower and the upper bound of the series' timestamps.
     life_ms: (i64, i64),
@@ -117,7 +120,7 @@ impl View {
 }
 
 impl Held {
-    /// About how much memory a part of a series takes.
+    /// The approximate memory of one part of a `Joined` series, in bytes.
     pub(super) const PART_BYTES: u64 = (size_of::<Self>() + size_of::<SeriesWindow>()) as u64;
 
     /// A series of an index block.
@@ -165,7 +168,8 @@ impl Held {
         }
     }
 
-    /// Returns the id of the series, if the selection reaches into the archive.
+    /// Returns the id of the series if this is a `Window` of a selection that includes archived days, and `None`
+    /// otherwise.
     fn id_beside_archive(&self) -> Option<u64> {
         match self {
             Held::Window(window) => window.view.archived.as_ref().map(|_| window.id),
@@ -188,8 +192,8 @@ impl Held {
                 // Read the parts in order of time. They rarely overlap, so the samples usually need no sorting
                 // afterwards.
                 let mut parts: SmallVec<&Held, 8> = parts.iter().collect();
-                // If the selection reaches into the archive, parts may have equal timestamps, and the series that was
-                // registered first wins.
+                // If the selection includes archived days, two parts may have samples with the same timestamp. Then
+                // sort by id, so that the sample of the part that was registered first is kept.
                 parts.sort_by_key(|part| (part.id_beside_archive(), part.oldest_ms()));
                 parts.iter().try_for_each(|part| part.samples(out))?;
                 out.put_in_order();
@@ -250,7 +254,7 @@ impl SeriesWindow {
                 Ok(())
             })?;
         }
-        // Each column is sorted, so only the boundaries between columns are checked.
+        // The samples from each block are sorted, so check the order only at `ends`, where one block follows another.
         let mut sorted = ends.iter().all(|end| {
             let two = end
                 .checked_sub(1)
@@ -362,7 +366,8 @@ fn unflushed_key(state: &State, view: &View, id: u64) -> Option<SeriesKey> {
     })
 }
 
-/// Copies a series' samples in the window that are in memory. The chunks that are frozen for a flush come first.
+/// Copies a series' samples in the window that are in memory. The chunks that a running flush has taken out of the head
+/// (`State::frozen`) come first.
 pub(crate) fn copy_head(state: &State, id: u64, start_ms: i64, end_ms: i64) -> HeadCopy {
     let mut copy = HeadCopy::default();
     if let Some(frozen) = &state.frozen {

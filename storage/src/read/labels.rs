@@ -47,7 +47,7 @@ impl Shard {
         limit: usize,
         limits: &SelectLimits,
     ) -> Result<Vec<Labels>, StorageError> {
-        // Read at most one series more than the limit allows, which is enough to know that the request must be refused.
+        // Read at most `limits.max_series` + 1 series, which is enough to know that the request must be refused.
         let too_many = usize::try_from(limits.max_series.saturating_add(1)).unwrap_or(usize::MAX);
         let limit = limit.min(too_many);
         let first: BTreeSet<Labels> = self.list(
@@ -172,7 +172,8 @@ fn add_first(
     if index_block.block.series as usize <= limit {
         return add(selection.matchers, first);
     }
-    // The metrics are read one by one in the order of their names, unless some label sorts before the metric's name.
+    // Read the metrics one by one in the order of their names, so that the search can stop early. That works only if no
+    // label name sorts before `__name__`, so otherwise read all selected series at once.
     let mut names = BTreeSet::new();
     index_block.add_names(selection, &mut names)?;
     if names.first().is_none_or(|name| name != METRIC_NAME) {

@@ -63,7 +63,7 @@ pub struct SelectedSeries {
 }
 
 impl SelectedSeries {
-    /// Replaces `out` by the samples in the selection's window, in time order, with their exact bits.
+    /// Replaces the content of `out` by the samples in the selection's window, in time order, with their exact bits.
     pub fn samples(&self, out: &mut SampleColumns) -> Result<(), StorageError> {
         out.clear();
         self.held.samples(out)
@@ -113,7 +113,8 @@ impl Shard {
             .is_some();
         let wants_starts = !needs.without_starts && needs.labels.is_none();
         let any_starts = wants_starts && state.table.index_of(tenant).is_some_and(starts::any);
-        // A hidden series with start timestamps may have ended before the series that it belongs to.
+        // A hidden series with start timestamps may have ended before the series that it belongs to. Only
+        // `begin_joined` finds it then, so take that path if any ended series reaches into the window.
         let starts_ended = any_starts && state.table.ended_ms() >= Some(start_ms);
         if on_disk || starts_ended || !ids.is_disjoint(state.table.ended()) {
             let view = View::new(self, &state, window_ms, limits.fills_block_cache);
@@ -192,9 +193,9 @@ impl Shard {
     }
 }
 
-/// Counts series without reading their samples. `counted`, which must be empty, gets one series for each distinct label
-/// set that `reduced` produces. Returns the series that can't be counted this way, whose samples have to be read
-/// instead.
+/// Counts series without reading their samples. `counted`, which must be empty, gets one element with a count for each
+/// distinct label set that `reduced` produces. Returns the series that can't be counted this way, because `newest` has
+/// no sample for them or that sample is a stale marker. Their samples have to be read instead.
 fn count(
     state: &State,
     view: &View,

@@ -78,7 +78,7 @@ pub(crate) fn without_hidden_series(matchers: &[Matcher]) -> Vec<Matcher> {
     matchers.iter().cloned().chain(without).collect()
 }
 
-/// Matchers for the start timestamps of the series that `matchers` select.
+/// Returns matchers that select the hidden series with the start timestamps of the series that `matchers` select.
 pub(crate) fn of_hidden_series(matchers: &[Matcher]) -> Vec<Matcher> {
     let (name, value) = START_TIMESTAMP_LABEL;
     let others = matchers.iter().filter(|matcher| matcher.name() != name);

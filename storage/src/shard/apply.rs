@@ -67,7 +67,8 @@ impl Shard {
         self.apply_silent(position, |_| {})
     }
 
-    /// Applies a change of membership, kept as opaque bytes for the log.
+    /// Applies a change of the Raft group's membership. The shard only stores the bytes for the Raft log, and doesn't
+    /// interpret them.
     pub fn apply_membership(&self, position: LogPosition, membership: Bytes) -> Result<(), StorageError> {
         self.apply_silent(position, |state| state.membership = Some(membership))
     }
@@ -120,8 +121,8 @@ impl Shard {
         };
         state.changes.begin(position.index);
         if matches!(entry.command, Command::Time(_)) {
-            // Set a removal time before the clock advances. Otherwise the first `Time` entry would move the watermark
-            // according to the leader's clock in the entry's header.
+            // Make sure that the clock has a removal time before it advances. Otherwise the first `Time` entry would
+            // move the watermark according to the leader's clock in the entry's header.
             state.clock.allow_removal(i64::MIN);
         }
         if state.clock.is_set_back_by(now_ms) {
@@ -392,7 +393,7 @@ impl Rules {
     }
 }
 
-/// A sample that has a verdict, and the newest time of its series afterwards.
+/// A sample that has been stored or rejected. `newest_ms` is the time of its series' newest sample after that decision.
 struct Seen {
     id: u64,
     timestamp_ms: i64,

@@ -12,8 +12,8 @@ use crate::entry::{Listing, PartView};
 use crate::error::StorageError;
 use crate::shard::{Shard, State};
 
-/// Whether a part may write samples to closed days. A part with deltas may not, because a resent delta would be added
-/// again.
+/// Whether a part may write samples to days that are closed for the archive. Only a backfill without deltas may. Deltas
+/// are excluded because a resent delta would be added to its sum again.
 pub(super) fn passes_closed_days(part: &PartView<'_>) -> bool {
     part.backfill && part.deltas.is_empty()
 }

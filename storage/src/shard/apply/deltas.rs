@@ -81,7 +81,8 @@ impl PartRun<'_> {
     }
 
     /// Returns the time of a series' newest sample, and that sample if a delta like `row` can be added to it. If an
-    /// ended series with the same labels has a later sample, the sum continues from that sample instead.
+    /// ended series with the same labels has a later sample, returns that sample instead, so that the sum continues
+    /// from it.
     fn newest_sum(
         &mut self,
         table: &SeriesTable,
@@ -207,12 +208,14 @@ impl PartRun<'_> {
     }
 }
 
-/// The sum of two encoded histograms, if there is one that can be stored.
+/// Returns the sum of two encoded histograms. Returns `None` if they can't be added, or if their sum is invalid or too
+/// large to store.
 fn sum_of(before: &[u8], delta: &[u8]) -> Result<Option<Histogram>, ChunkError> {
     let decode = |bytes| Histogram::decode(bytes).map_err(|_| ChunkError::Malformed);
     let mut sum = decode(before)?;
     let delta = decode(delta)?;
-    // Adding histograms with different custom bounds would keep only the common bounds, permanently.
+    // Refuse to add histograms with different custom bounds, because the sum would permanently lose all bounds that
+    // they don't have in common.
     let is_added = sum.sum.is_finite() && sum.custom_values == delta.custom_values && sum.add(&delta).is_ok();
     sum.counter_reset_hint = CounterResetHint::Unknown;
     Ok((is_added && fits(&sum) && sum.validate().is_ok()).then_some(sum))

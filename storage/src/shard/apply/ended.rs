@@ -1,7 +1,8 @@
 //! Handles a sample whose timestamp may already exist in a *predecessor*, which is an ended series with the same
 //! labels. A resend stays harmless, and a stored sample never changes, even though the labels have a new id.
 //!
-//! A current sample is later than all ended series, so it takes this path only after the log's time was set back.
+//! A sample with a recent timestamp is later than all samples of ended series, so it takes this path only after the
+//! log's time was set back.
 
 use std::sync::Arc;
 
@@ -22,8 +23,8 @@ use crate::head::series::SeriesTable;
 /// The maximum number of series whose predecessors are cached.
 const CACHED_MAX: usize = 1 << 16;
 
-/// The longest gap between deltas across which their sum continues. The gap is limited because each new sum searches
-/// every index block within this time.
+/// The longest gap between two deltas across which their sum continues. The gap is limited because each new sum
+/// searches every index block within this time.
 pub(super) const PAUSE_MAX_MS: i64 = 32 * 24 * 3600 * 1000;
 
 /// The ended series that have the labels of a series.
@@ -32,12 +33,13 @@ type Predecessors = SmallVec<EndedSeries, 1>;
 /// A cache of the predecessors of series. It stays valid because a series never gets further predecessors.
 #[derive(Debug, Default)]
 pub(crate) struct PredecessorCache {
-    /// For each series id, the last bucket of time that was looked up, and the predecessors in it.
+    /// For each series id, the number of the day that was last looked up, and the predecessors that overlap that day.
     by_id: HashMap<u64, (i64, Predecessors)>,
     current: Unshared,
 }
 
-/// The series whose predecessors are known to have no sample after `after_ms`, within one bucket of the log's time.
+/// The series whose predecessors are known to have no sample after `after_ms` on the day `bucket`, which is the day of
+/// the log's time.
 ///
 /// This set is needed while ended series have samples in the future. The predecessors of every series then have to be
 /// looked up, and there may be far more series than [`CACHED_MAX`].

@@ -9,8 +9,8 @@ use crate::shard::State;
 /// Applies the exemplars and metadata of a part whose series are registered. `time` is the range of timestamps that may
 /// be stored.
 ///
-/// Dropped exemplars and metadata are only counted, not rejected. Exemplars are just an addition to samples, and
-/// metadata is sent again.
+/// Dropped exemplars and metadata are counted, but not reported to the sender as rejected. The reasons are that
+/// exemplars only supplement samples, and that senders repeat their metadata.
 pub(super) fn apply(
     state: &mut State,
     part: &PartView<'_>,

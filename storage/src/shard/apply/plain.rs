@@ -8,8 +8,8 @@ use crate::head::series::SeriesTable;
 use crate::index::activity::in_two_spans;
 use crate::shard::changes::Changes;
 
-/// How many samples ahead the end of a chunk is prefetched. The series' head holds the address of that end, so the head
-/// is prefetched twice as far ahead.
+/// The end of a series' open chunk is prefetched this many samples ahead. The series' head holds the address of that
+/// end, so the head is prefetched twice as far ahead.
 const LOOK_AHEAD: usize = 12;
 
 /// Stores the samples from index `from` on, up to the first that needs the slow path. Returns how many it stored.
@@ -22,7 +22,8 @@ pub(super) fn append_plain(
     columns: &Columns,
     from: usize,
 ) -> usize {
-    // References can be used as ids: an ordinal matches no head, and so takes the slow path.
+    // Treat all references as ids. That is safe, because a reference that is an ordinal matches no head, and so takes
+    // the slow path.
     let ids = &columns.refs[..];
     let timestamps = &columns.timestamps[..ids.len()];
     let values = &columns.values[..ids.len()];

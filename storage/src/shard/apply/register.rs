@@ -10,7 +10,7 @@ use crate::index::activity::Activity;
 use crate::limits::Limits;
 use crate::shard::State;
 
-/// What is needed to report why a series was not registered.
+/// The result of registering the series of a part, with what is needed to report why a series was refused.
 pub(super) struct Registration<'a> {
     pub(super) part: &'a PartView<'a>,
     limits: Limits,
@@ -106,7 +106,7 @@ fn register_any(state: &mut State, part: &PartView<'_>, room: u64) -> Result<Ser
 }
 
 /// Registers series by the rule of format level 6. A series counts toward the limits when it becomes active, whether it
-/// is new or not. One with only old samples doesn't count.
+/// is new or not. A series whose samples all lie before the current spans of activity doesn't count.
 fn register_active(state: &mut State, part: &PartView<'_>, mut room: u64) -> Result<SeriesIds, LabelError> {
     let times = newest_times(part, &state.columns, state.accepted_ms(part.tenant));
     let table: &mut SeriesTable = &mut state.table;
