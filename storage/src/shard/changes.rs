@@ -12,8 +12,9 @@ use crate::error::StorageError;
 use crate::shard::Shard;
 
 const SPAN_BITS: u32 = 16;
-/// The length of the time spans that are tracked. It is about a minute, so that the periodic writes of agents mark only
-/// the newest samples as changed. It is a power of two, so that a shift finds the span.
+/// The length of the time spans that are tracked here, which are not the spans of activity. It is about a minute, so
+/// that the periodic writes of agents mark only the newest samples as changed. It is a power of two, so that a shift
+/// finds the span.
 pub const CHANGE_SPAN_MS: i64 = 1 << SPAN_BITS;
 /// The maximum number of spans that are remembered. If samples arrive on time, that covers three days, and takes about
 /// 100 KB.
@@ -40,7 +41,7 @@ pub(crate) struct Changes {
     current: (i64, i64),
 }
 
-/// The last entries that changed older samples of one tenant.
+/// The indexes of the last entries that changed older samples of one tenant.
 #[derive(Debug, Default)]
 struct OfTenant {
     /// The last entry that may have changed any sample of the tenant.
@@ -53,7 +54,8 @@ struct OfTenant {
 struct Spans {
     /// For each span number, the index of the last entry that changed the span.
     spans: BTreeMap<i64, u64>,
-    /// For the spans that are not in `spans`, an upper bound on the index of the last entry that changed them.
+    /// An upper bound on the index of the last entry that changed any span in a way that `spans` doesn't record, for
+    /// example because the span was forgotten.
     others: u64,
 }
 
@@ -108,7 +110,8 @@ impl Changes {
         }
     }
 
-    /// Records that a sample with this time was stored. Its span is nearly always recorded already.
+    /// Records that a sample with this time was stored. This is cheap, because the sample's span is nearly always in
+    /// `current` already.
     #[inline]
     pub(crate) fn mark(&mut self, timestamp_ms: i64) {
         let span = timestamp_ms >> SPAN_BITS;
@@ -141,8 +144,8 @@ impl Changes {
         self.written.others = self.entry;
     }
 
-    /// Returns the state of a tenant. If there is no room for a new one, the tenant that changed longest ago is
-    /// forgotten, and its change then counts for all tenants.
+    /// Returns the state of a tenant. If there is no room for a new tenant, the tenant that changed longest ago is
+    /// forgotten, and its last change then counts as a change of all samples of all tenants.
     fn of(&mut self, tenant: &str) -> &mut OfTenant {
         if self.tenants.len() >= TENANTS_MAX && !self.tenants.contains_key(tenant) {
             let last = |own: &OfTenant| own.all.max(own.backfill);

@@ -15,8 +15,8 @@ use crate::head::series::{SeriesChunks, SeriesState};
 use crate::shard::apply::PredecessorCache;
 use crate::shard::{Frozen, Shard, State};
 
-/// The bounds of the timestamps of a deletion's series. The tombstone is limited to them, so that other days need not
-/// be read.
+/// The oldest and the newest timestamp of the series that a deletion affects. The tombstone's window is limited to this
+/// range, so that the blocks of other days need not be searched for deleted samples.
 struct Lives(i64, i64);
 
 impl Lives {
@@ -34,7 +34,8 @@ impl Shard {
         if start_ms > end_ms {
             return Ok(());
         }
-        // Samples that a shorter retention only hides are deleted too, or they would come back with a longer one.
+        // Use the watermark, and not the time from which samples are visible. Samples that a shortened retention merely
+        // hides must be deleted too, or they would come back if the retention is lengthened again.
         let watermark_ms = state.retentions.watermark_ms(&deletion.tenant, &state.clock);
         let mut series = matching(state, deletion);
         state.exemplars.remove(&deletion.tenant, |exemplar| {
@@ -57,8 +58,9 @@ impl Shard {
         }
         let mut lives = Lives(i64::MAX, i64::MIN);
         let in_window = matching_in_window(state, &mut series, start_ms, end_ms);
-        // Delete the expired samples too. A series may forget the bounds of its timestamps here, so no later deletion
-        // would find these samples, and they would come back with a longer retention.
+        // If the window begins at or before the watermark, extend it to all expired samples. A series may forget the
+        // bounds of its timestamps here, so no later deletion would find these samples, and they would come back with a
+        // longer retention.
         let is_expired = start_ms <= watermark_ms && !mutant!("deletion_spares_expired_samples");
         let start_ms = if is_expired { i64::MIN } else { start_ms };
         for id in in_window {
@@ -72,7 +74,8 @@ impl Shard {
             return Ok(());
         }
         self.remove_from_frozen(state, &series, (start_ms, end_ms))?;
-        // Samples that a flush has frozen go into a block whose number is below this bound.
+        // The bound is `next_block`. That also covers the samples that a running flush has frozen, because their blocks
+        // already have lower numbers.
         let tombstone = Tombstone {
             series,
             start_ms: start_ms.max(lives.0),
@@ -142,7 +145,8 @@ impl Shard {
         Ok(series)
     }
 
-    /// Takes the samples of an inclusive window out of a head. The series keeps its bounds.
+    /// Takes the samples of an inclusive window out of a head. The series' oldest and newest timestamps stay as they
+    /// are.
     pub(super) fn remove_from_head(
         &self,
         state: &mut State,
@@ -196,7 +200,8 @@ impl Shard {
     }
 }
 
-/// Whether a deletion leaves nothing of a series with these bounds.
+/// Whether a deletion removes all unexpired samples of a series whose timestamps lie between `oldest_ms` and
+/// `newest_ms`.
 fn takes_whole(deletion: &Deletion, (oldest_ms, newest_ms): (i64, i64), watermark_ms: i64) -> bool {
     deletion.start_ms <= oldest_ms.max(watermark_ms)
         && (deletion.start_ms..=deletion.end_ms).contains(&newest_ms)

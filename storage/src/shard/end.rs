@@ -12,9 +12,9 @@ use crate::error::StorageError;
 use crate::index::activity::span_of;
 use crate::shard::{Shard, State};
 
-/// The number of registrations after which a *round*, which is a pass that ends inactive series, begins early. The new
-/// series must also be at least a quarter of the series that have not ended. Early rounds are needed because a backfill
-/// can arrive much faster than the log's time passes.
+/// A *round* is a pass that ends inactive series. It normally runs when a new span of activity begins. It runs early if
+/// at least this many series were registered since the previous round, and they are at least a quarter of the series
+/// that have not ended. Early rounds are needed because a backfill can arrive much faster than the log's time passes.
 ///
 /// A round rarely ends the series that were registered since the previous round. So if the threshold were a half
 /// instead of a quarter, the number of series would never fall.

@@ -1,8 +1,9 @@
 //! Flushes in two steps.
 //!
-//! `begin_flush` seals the head at the applied index and ingests its rows, to which nothing refers yet. It returns a
-//! meta row that makes the rows take effect, and that is written in the same synced write as the log's next batch.
-//! `commit_flush` then shows the rows to readers and drops the sealed head.
+//! `begin_flush` *seals* the head at the applied index: it takes the samples out of the heads, and keeps them readable
+//! as *frozen* chunks. It then ingests their rows, to which nothing refers yet. It returns a meta row that makes the
+//! rows take effect, and that is written in the same synced write as the log's next batch. `commit_flush` then shows
+//! the rows to readers and drops the frozen chunks.
 //!
 //! After a crash before the meta row is durable, the rows are not listed: reopening deletes them, and the log is
 //! replayed. After a later crash, reopening finds them listed.
@@ -45,7 +46,8 @@ pub struct RiderRow {
 }
 
 /// A flush, or a compaction of blocks, whose rows are ingested. When [`Self::rows`] are durable, give it to
-/// [`Shard::commit_flush`]. Dropping it instead poisons the shard, because it is unknown what is durable.
+/// [`Shard::commit_flush`]. Dropping it instead poisons the shard, which then refuses all work, because it is unknown
+/// whether the rows are durable.
 #[derive(Debug)]
 pub struct PendingFlush {
     /// Rows that must become durable before the commit.
@@ -58,7 +60,7 @@ pub struct PendingFlush {
     retired: RoaringBitmap,
     /// The ended series that the flush has moved to index blocks.
     moved: RoaringBitmap,
-    /// The deleted series that are in none of the flush's index blocks.
+    /// The deleted series that no index block contains any more after this flush, so that readers needn't skip them.
     left_out: RoaringBitmap,
     /// The samples that the flush took out of the head. This reference keeps the commit from freeing them while the
     /// state is locked.
@@ -156,13 +158,13 @@ impl Buckets {
 fn in_order<'a>(series: &'a [(u64, Vec<Chunk>)], metrics: &Metrics) -> Vec<(u32, &'a (u64, Vec<Chunk>))> {
     let metric = |id: u64| metrics.get(id).unwrap_or_default();
     let mut order: Vec<_> = series.iter().map(|one| (metric(one.0), one)).collect();
-    // The ids already ascend, and the sort is stable.
+    // A stable sort by metric is enough, because the ids already ascend.
     order.sort_by_key(|(metric, _)| *metric);
     order
 }
 
-/// Prefetches the chunks of the next series, one level of pointers at a time. In memory, the chunks are laid out by
-/// target and not in this order.
+/// Prefetches the chunks of the next series in `order`, one level of pointers at a time. This helps because the chunks
+/// lie in memory by target, so reading them by metric jumps around.
 fn prefetch_next(order: &[(u32, &(u64, Vec<Chunk>))]) {
     let chunks = |ahead: usize| order.get(ahead).map(|(_, (_, chunks))| chunks);
     chunks(3).into_iter().for_each(prefetch);

@@ -1,7 +1,7 @@
 //! Prepares days for the archive, from the durable state.
 //!
-//! A day is always compacted first, together with what the archive already has of it. Compacting a single block without
-//! hidden samples gives the same rows again, so the object store already has their objects from a backup.
+//! A day is always compacted first, together with its archived item if it has one. If the day is a single block without
+//! hidden samples, the compaction produces the same rows, so the object store already has their objects from a backup.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -28,11 +28,11 @@ use crate::entry::{
 use crate::error::StorageError;
 use crate::shard::Shard;
 
-/// Days are archived in the order of their *cursors*. A cursor is the day's number, plus this offset if the day only
-/// needs a rewrite of its archived item. Those days come last, because a deletion may require rewriting years of them,
-/// and the local disk must not stay full meanwhile.
+/// Days are archived in the order of their *cursors*. A cursor is the day's number, plus this offset if the day has no
+/// local blocks to archive and only its archived item needs a rewrite. Those days come last, because a deletion may
+/// require rewriting years of days, and the local disk must not stay full meanwhile.
 const REWRITES_LAST: i64 = 1 << 48;
-/// The placeholder for the item of a draft, which is made before its item has a name.
+/// The placeholder for the item in a `Draft`. The draft is made before the item has a name.
 const UNNAMED: ItemRef = ItemRef {
     group: 0,
     name: [0; 16],
@@ -54,7 +54,8 @@ impl Shard {
         self.state.read().archived.until_ms()
     }
 
-    /// Returns the approximate memory of the deletions that wait for a backup to rewrite archived days.
+    /// Returns the approximate memory of the tombstones for archived days, in bytes. They stay until a backup has
+    /// rewritten those days.
     pub fn archived_tombstone_bytes(&self) -> u64 {
         self.state.read().archived.tombstones.bytes()
     }
@@ -112,7 +113,7 @@ fn listing_of(draft: &Draft) -> io::Result<Listing> {
 }
 
 impl Archiver {
-    /// Writes the rows of a day. `None` if the writer has stopped.
+    /// Passes the rows of a day to `writer`, and returns the day's listing. Returns `None` if the writer has stopped.
     fn write_day(
         &self,
         begun: &Begun,
@@ -124,7 +125,7 @@ impl Archiver {
         let blocks = blocks_of(meta, day);
         let old = meta.archived.days.get(&day);
         let rows = ArchivedRows::open(&shard.archive, shard.key.shard, old.copied().as_slice())?;
-        // Dropping `merged` deletes the merged rows.
+        // `merged` is kept only as a guard: dropping it deletes the temporary block that the merge writes.
         let merged = shard.replacement(begun, blocks);
         let mut inputs = begun.inputs(shard, &merged.inputs);
         inputs.archived = rows.first();

@@ -32,8 +32,9 @@ impl Shard {
         UpcomingBackup(self.clone())
     }
 
-    /// Notes that a backup includes the blocks that are durable now. They aren't compacted until their day is over,
-    /// unless there are too many of them. A restart forgets this, which only costs an upload.
+    /// Notes that a backup includes the blocks that are durable now. These blocks aren't compacted until their day is
+    /// over, unless there are too many of them. A restart forgets this. The blocks may then be compacted earlier, which
+    /// only costs another upload.
     pub fn note_backup(&self) {
         let newest = self.state.read().flushed.blocks().last().map(|g| g.number);
         self.backups.lock().newest = newest;

@@ -12,7 +12,8 @@ use crate::disk::rows::RowGroupKind;
 use crate::error::StorageError;
 use crate::head::histogram_head::encoded;
 
-/// Returns a hash of everything that may have changed the day since the entry that began the archiving.
+/// Returns a hash of the state that can change a day's samples after the opening entry, such as backfills, deletions
+/// and watermarks.
 ///
 /// `retired` has the day's retired series. The replica no longer knows their tenants, and so can't leave their expired
 /// samples out of the digest. Their ids are therefore part of the hash if any watermark has reached the day.
@@ -43,9 +44,9 @@ fn basis(inputs: &Inputs<'_>, day: i64, retired: &RoaringBitmap) -> u64 {
     xxh3_64(facts.map(u64::to_le_bytes).as_flattened())
 }
 
-/// Computes the digest of a day, or returns `None` if it was stopped. It sums a hash of each sample, so the result
-/// doesn't depend on how the samples are split into blocks. Tenants whose watermark lies within the day are left out,
-/// because the watermark moves all the time.
+/// Computes the digest of a day, or returns `None` if `stop` returns true. The digest is the sum of a hash of each
+/// sample, so it doesn't depend on how the samples are split into blocks. Tenants whose watermark is past the start of
+/// the day are left out, because the watermark moves all the time.
 pub(super) fn of_day(
     inputs: &Inputs<'_>,
     day: i64,

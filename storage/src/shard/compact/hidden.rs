@@ -1,8 +1,8 @@
 //! Rewrites blocks to remove the samples that deletions and per-tenant retentions hide.
 //!
-//! Tombstones and watermarks say which blocks may hold such samples. The timestamps of each such block are read up to
-//! the first hidden one, and the block is rewritten only if there is one. Blocks that turn out to be clean are
-//! remembered in memory only, so a restart costs at most another read.
+//! Tombstones and watermarks say which blocks may hold such samples. The timestamps of each such block are read until a
+//! hidden sample is found, and the block is rewritten only in that case. Blocks without hidden samples are remembered
+//! in memory only, so a restart costs at most another read.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -26,10 +26,10 @@ use crate::shard::Shard;
 /// How soon the expired samples of tenants have to be removed from the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// Once the tenant's watermark has passed the samples' whole day. The watermark moves all the time, so waiting
+    /// Remove them when the tenant's watermark has passed their whole day. The watermark moves all the time, so waiting
     /// ensures that each day is rewritten only once.
     Background,
-    /// At once, for all samples that have expired.
+    /// Remove all samples that have expired at once.
     Now,
 }
 
@@ -45,7 +45,7 @@ pub struct Rewrites {
 /// Records the tenants for which a block is known to have no expired samples.
 #[derive(Clone, Copy, Debug)]
 struct Expiry {
-    /// See [`Watermarks::passed`].
+    /// The hash of these tenants, from [`Watermarks::passed`].
     tenants: u64,
     /// The number of the last flush for which this record is valid, usually `u64::MAX`. It is lower if there were
     /// retired series when the block was read. Their samples count as hidden only after the next flush, so the block
@@ -57,8 +57,8 @@ struct Expiry {
 #[derive(Debug, Default)]
 pub(crate) struct Expiries(HashMap<u64, Expiry>);
 
-/// The durable watermarks of tenants that are later than the common watermark, latest first. Each is paired with a
-/// cumulative hash, which covers its tenant's name and the names of all tenants before it in the list.
+/// The durable watermarks of the tenants whose watermark is later than the common one, latest first. Each watermark is
+/// paired with a cumulative hash, which covers its tenant's name and the names of all tenants before it in the list.
 pub(super) struct Watermarks(Vec<(i64, u64)>);
 
 impl Watermarks {
@@ -89,7 +89,7 @@ impl Watermarks {
         Some(self.0[last].1)
     }
 
-    /// Whether a watermark lies within the day of a block, after the block's first sample.
+    /// Whether a tenant's watermark lies within the day of a block, and after the block's first sample.
     fn is_inside(&self, block: &Block) -> bool {
         let next = self.0.get(self.count_passed(block));
         next.is_some_and(|(watermark_ms, _)| *watermark_ms > block.min_ms)
@@ -161,7 +161,7 @@ impl Shard {
         waiting.map(|(g, _)| *g).collect()
     }
 
-    /// Notes that a block holds nothing that had expired when the compaction began.
+    /// Notes that a block has no samples of the tenants for which its whole day had expired when the compaction began.
     pub(super) fn note_expiry(&self, begun: &Begun, block: &Block) {
         let meta = &begun.meta;
         let mut expiries = self.expiries.lock();
@@ -220,7 +220,8 @@ enum ScanOutcome {
     BrokenOff,
 }
 
-/// Looks for a sample that a compaction would leave out.
+/// Searches a block for a sample that a compaction would leave out: a deleted one, an expired one, or one of a retired
+/// series.
 fn find_hidden(
     inputs: &Inputs<'_>,
     block: &Block,

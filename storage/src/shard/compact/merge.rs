@@ -1,5 +1,5 @@
-//! Merging blocks: their columns in order of metric and series, samples of a series in order of
-//! time, without what is deleted or before the retention watermark.
+//! Merges blocks into one. Its columns are in order of metric and series, and the samples of each series are in order
+//! of time. Deleted samples and those before the retention watermark are left out.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -22,13 +22,13 @@ use crate::shard::Shard;
 /// The maximum size of the timestamps that all inputs cache together.
 pub(super) const TIMES_BYTES_MAX: usize = 64 << 20;
 
-/// What a compaction reads and how it is slowed down.
+/// The blocks that a compaction reads, and the state that decides which of their samples it keeps.
 pub(super) struct Inputs<'a> {
     pub(super) shard: &'a Shard,
     pub(super) flushed: &'a Flushed,
     pub(super) meta: &'a ShardMeta,
     pub(super) shorter: &'a [(RoaringBitmap, i64)],
-    /// What the archive has of the same day. It counts as the oldest input.
+    /// The archived rows of the same day, if there are any. They count as the oldest input.
     pub(super) archived: Option<&'a ArchivedRows>,
     pub(super) blocks: &'a [Block],
 }

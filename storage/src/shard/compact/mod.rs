@@ -229,8 +229,8 @@ impl Shard {
     fn begin_compaction(&self) -> Option<Begun> {
         let mut state = self.state.write();
         let mut meta = state.flushed.meta.clone()?;
-        // Take all current tombstones, because the new block's higher number would undo any deletion that the
-        // compaction doesn't know of.
+        // Take all current tombstones, not only the durable ones. No existing tombstone applies to the new block, whose
+        // number is higher, so the samples of an omitted deletion would come back.
         meta.tombstones = Tombstones::clone(&state.tombstones);
         let number = state.next_block;
         state.next_block += 1;
@@ -252,8 +252,9 @@ impl Shard {
     }
 
     /// Proposes a meta row with a compacted block in place of its inputs, to be committed like a flush. Returns `None`
-    /// and discards the compacted block if a snapshot or the retention has removed the inputs, or if a flush is under
-    /// way or [needed](CompactedBlock::needs_flush).
+    /// and discards the compacted block if any input is gone, for example because of a snapshot or the retention. It
+    /// does the same if a flush or the switch to a snapshot is under way, or if a flush is
+    /// [needed](CompactedBlock::needs_flush).
     pub fn begin_swap(
         self: &Arc<Self>,
         mut compacted: CompactedBlock,

@@ -1,14 +1,16 @@
 //! Decides which blocks are compacted next.
 //!
-//! Flushed blocks are compacted a few at a time, and the results are compacted again. Once a bucket is over, all its
-//! blocks are compacted into one. So every sample is rewritten about twice.
+//! Blocks are grouped into *buckets* of one day. While a bucket is *growing*, its flushed blocks are compacted a few at
+//! a time, and the results are compacted again. Once the bucket is *over*, all its blocks are compacted into one. So
+//! every sample is rewritten about twice.
 
 use std::collections::BTreeMap;
 
 use crate::disk::block::{Block, Level};
 use crate::disk::row_group::BUCKET_MS;
 
-/// The number of flushes of a bucket that are compacted into one block: two hours of flushes every 15 minutes.
+/// The number of flushed blocks in a bucket at which they are compacted into one. With a flush every 15 minutes, that
+/// is two hours.
 const FLUSHES: usize = 8;
 /// The number of already compacted blocks that are compacted again into one, while their bucket is not over.
 const MERGED: usize = 12;
@@ -16,7 +18,8 @@ const MERGED: usize = 12;
 const CLOSED_AFTER_MS: i64 = 2 * 3600 * 1000;
 /// The maximum number of blocks in a bucket that is over: its large block, and small ones with late samples.
 const LATE: usize = 4;
-/// Small blocks are compacted with a large one once the large block is at most this many times their total size.
+/// In a bucket that is over, small blocks are compacted with the large one as soon as the large block is at most this
+/// many times their total size.
 const WORTHWHILE: u64 = 4;
 /// The maximum number of blocks in a growing bucket that are left uncompacted because they are in backups. It allows
 /// one block for each hour, and a few more.
@@ -40,11 +43,11 @@ impl Backups {
 /// What to compact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compaction {
-    /// The blocks whose compaction pays off in the long run.
+    /// Compacts only those blocks whose compaction pays off in the long run.
     Due,
     /// Compacts every bucket into one block, and then rewrites every day that has hidden samples.
     All,
-    /// The blocks of one day that hold deleted or expired samples. The day is one that
+    /// Rewrites the blocks of one day that hold deleted or expired samples. The day is one that
     /// [`Shard::rewrites`](crate::Shard::rewrites) names.
     Hidden(i64),
 }
