@@ -1,9 +1,9 @@
 //! The part of a flush that moves ended series to index blocks, and rewrites existing index blocks. In this file,
 //! *block* means an index block.
 //!
-//! A new block absorbs the tenant's blocks that are at most twice as large, up to the size of a full block. So there
-//! are few small blocks, and a series is rewritten only a few times. Blocks with deleted series are rewritten without
-//! them. A block whose series have all expired is dropped.
+//! A new block is merged with those of the tenant's existing blocks that have at most twice as many series, as long as
+//! the result fits into one block. So there are few small blocks, and a series is rewritten only a few times. Blocks
+//! with deleted series are rewritten without them. A block whose series have all expired is dropped.
 
 use std::collections::BTreeMap;
 
@@ -24,8 +24,8 @@ use crate::shard::{Shard, State};
 /// memory.
 const BLOCK_SERIES_MAX: u64 = 1 << 17;
 const BLOCK_LABEL_BYTES_MAX: u64 = 32 << 20;
-/// About how many full index blocks one flush writes from memory, and also about how many it rewrites. Any further work
-/// waits for the next flush.
+/// The approximate limit on the work of one flush, in full index blocks. It applies separately to the series that are
+/// moved out of memory and to the blocks that are rewritten. Any further work waits for the next flush.
 const BLOCKS_PER_FLUSH: u64 = 2;
 /// The number of ended series in memory that justifies an early flush.
 const ENDED_MAX: u64 = 1 << 16;
@@ -70,8 +70,8 @@ impl Moved {
         let mut moved = Self::default();
         let mut bytes = 0;
         let table = &state.table;
-        // Series with exemplars stay in memory, because exemplars refer to them by id. Such a series ends only when the
-        // log's time is set back.
+        // Series with exemplars stay in memory, because exemplars refer to them by id. This is rare, because a series
+        // with exemplars is ended only when the log's time is set back.
         let movable = table.ended() - state.exemplars.series();
         for id in movable
             .iter()
@@ -219,7 +219,7 @@ impl<'a> IndexFlush<'a> {
         Ok(())
     }
 
-    /// Writes the batch as a block with a file of its own, which can be deleted whole.
+    /// Writes the batch as a block. The block gets a file of its own, so that it can be deleted whole.
     fn write(&mut self, tenant: &str) -> Result<(), StorageError> {
         let series = std::mem::take(&mut self.batch).series;
         if series.is_empty() {

@@ -88,7 +88,7 @@ pub struct ShardStats {
     pub flushed_chunks: u64,
     /// Samples in live blocks.
     pub flushed_samples: u64,
-    /// The samples in live blocks that are native histograms.
+    /// The number of samples in live blocks that are native histograms.
     pub flushed_histograms: u64,
     /// Bytes of columns in live blocks, before RocksDB's compression.
     pub flushed_bytes: u64,
@@ -100,7 +100,8 @@ pub struct ShardStats {
     pub exemplars_and_metadata: ExemplarAndMetadataCounts,
     /// Deletions that still hide flushed samples.
     pub tombstones: u64,
-    /// The log's time, which is the highest `now_ms` of the applied entries, in Unix milliseconds.
+    /// The log's time, in Unix milliseconds. It is the highest `now_ms` of the entries that were applied since the time
+    /// was last set back.
     pub now_ms: i64,
     /// The time before which samples are gone, in Unix milliseconds.
     pub watermark_ms: i64,
@@ -162,7 +163,7 @@ pub(crate) struct State {
     pub(crate) tombstones: Arc<Tombstones>,
     pub(crate) archived: Arc<Archived>,
     /// The series whose newest sample may have been deleted, so that their `newest_bits` can't be trusted. The set may
-    /// have more series than necessary.
+    /// also contain series whose newest sample still exists.
     pub(crate) vacant: RoaringBitmap,
     pub(crate) quotas: Quotas,
     pub(crate) retentions: Retentions,
@@ -177,7 +178,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    /// Returns the time before which a tenant's samples are not read.
+    /// Returns the time before which a tenant's samples are hidden from reads.
     pub(crate) fn watermark_ms(&self, tenant: &str) -> i64 {
         self.retentions.visible_ms(tenant, &self.clock)
     }
@@ -220,8 +221,8 @@ impl State {
             .unwrap_or(i64::MIN)
     }
 
-    /// Returns the index after the last applied entry. It is above the indexes of all earlier entries, and at most the
-    /// index of the entry that is being applied.
+    /// Returns the index after the last applied entry. It serves as the index of the entry that is being applied: it is
+    /// above the indexes of all earlier entries, and at most that entry's real index.
     pub(crate) fn next_index(&self) -> u64 {
         self.applied.map_or(1, |applied| applied.index + 1)
     }
@@ -231,7 +232,7 @@ impl State {
     }
 }
 
-/// The operation that may change the durable data now.
+/// Says which operation is changing the durable data. Only one may do so at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Gate {
     Idle,
@@ -320,7 +321,7 @@ impl Shard {
         self.state.read().applied
     }
 
-    /// What the meta row holds.
+    /// Returns the log position and the membership that the meta row holds.
     pub fn durable(&self) -> DurableState {
         let flushed = self.state.read().flushed.clone();
         DurableState {
@@ -375,13 +376,14 @@ impl Shard {
         self.state.read().clock.now_ms
     }
 
-    /// The time by which samples are removed, Unix milliseconds. `None` while that is the log's time.
+    /// Returns the removal time in Unix milliseconds, or `None` if no entry has set one and the log's time is used
+    /// instead.
     pub fn removal_ms(&self) -> Option<i64> {
         self.state.read().clock.removal_ms
     }
 
-    /// Whether an entry with this time would set the log's time back. Until such an entry is applied, the shard hides
-    /// the samples that have expired by the log's time.
+    /// Whether an entry with this time would set the log's time back. Until such an entry is applied, the shard keeps
+    /// its too high time, and hides the samples that have expired by that time.
     pub fn is_set_back_by(&self, now_ms: i64) -> bool {
         self.state.read().clock.is_set_back_by(now_ms)
     }
@@ -489,7 +491,8 @@ impl Shard {
         self.sweep()
     }
 
-    /// Deletes retired rows that have no readers left.
+    /// Deletes the ranges in `self.retired` that have no readers left, and then the label rows of retired series if
+    /// that is safe.
     pub(crate) fn sweep(&self) -> Result<(), StorageError> {
         let mut retired = self.retired.lock();
         let mut kept = Vec::new();

@@ -96,7 +96,8 @@ pub(crate) fn load(db: &Db, key: ReplicaKey, meta: ShardMeta) -> Result<State, S
     let loaded = load_labels(db, key, &meta, &live)?;
     let mut table = loaded.table;
     load_states(db, key, &meta, &live, &mut table)?;
-    // End these series again, now that their newest samples are known.
+    // `load_labels` has already ended these series. Repeat that now that their newest samples are known, so that
+    // `ended_ms` covers them.
     table.end(&meta.ended.waiting);
     activity.deactivate(table.ended());
     let stored = load_exemplars_and_metadata(db, key, &meta)?;

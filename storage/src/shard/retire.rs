@@ -24,7 +24,7 @@ use crate::shard::{Shard, State};
 /// down.
 const RANGE_MIN: u32 = 1024;
 
-/// Label rows of retired series, waiting for their last reader.
+/// The label rows of series that have left memory. They are deleted when no reader uses an older flush any more.
 #[derive(Debug, Default)]
 pub(crate) struct StaleLabels {
     pub(crate) epoch: u64,

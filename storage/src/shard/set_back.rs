@@ -30,8 +30,8 @@ impl Shard {
         if mutant!("future_series_stay_open") {
             return Ok(());
         }
-        // Also end the series that are active in future spans. Otherwise they would count as active until that time
-        // comes.
+        // Besides the series with future samples, also end those that are active in future spans. Otherwise they would
+        // count toward the limits until that time comes.
         let next_span_ms = span_of(now_ms).saturating_add(1).saturating_mul(ACTIVITY_SPAN_MS);
         let later = state.activity.within(next_span_ms, i64::MAX).into_owned();
         let with_exemplars = state.exemplars.series();

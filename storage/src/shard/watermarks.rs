@@ -1,8 +1,8 @@
 //! Applying entries that change a retention.
 //!
-//! From format level 6 on, a longer retention moves the watermark back. Replicas drop what has expired at different
-//! times, so that entry also deletes everything before the old watermark. Otherwise one replica could show samples that
-//! another has already dropped.
+//! From format level 6 on, a longer retention moves the watermark back. Replicas remove expired samples at different
+//! times, so an entry that lengthens a retention also deletes everything before the old watermark. Otherwise one
+//! replica could show samples that another has already dropped.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,8 @@
-//! Receives a snapshot. Its rows go to a fresh epoch and fresh blocks, which nothing refers to until a synced meta row
-//! switches to them. So a crash leaves either the old state or the new one.
+//! Receives a snapshot. Its rows are stored under a new epoch and new block numbers, which nothing refers to until a
+//! synced meta row switches to them. So a crash leaves either the old state or the new one.
 //!
-//! A snapshot of version 2 keeps its blocks for the next attempt, see [`staging`](super::staging).
+//! If a snapshot of version 2 is interrupted, the receiver keeps its blocks for the next attempt, see
+//! [`staging`](super::staging).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -84,7 +85,8 @@ impl Shard {
         self.received_bytes.load(Relaxed)
     }
 
-    /// Waits until no flush or install is under way, then keeps others from beginning.
+    /// Waits until no flush or install is under way. Then sets the gate to `Installing`, which keeps other flushes and
+    /// installs from beginning.
     fn close_gate(&self) {
         let mut gate = self.gate.lock();
         while *gate != Gate::Idle {

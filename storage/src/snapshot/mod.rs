@@ -1,12 +1,16 @@
 //! Sending the durable state of a shard.
 //!
-//! A snapshot is a sequence of frames: `length u32 | kind u8 | payload | crc32c(kind, payload)`, numbers
-//! little endian. Kind 1, first: `version`, then the meta row. Kind 2: `family u8`, then rows as
-//! length-prefixed key (without the replica's prefix) and value, ascending within a family. Kind 3, last: the number
-//! of rows. Frames may be cut into chunks anywhere.
+//! A snapshot is a sequence of frames: `length u32 | kind u8 | payload | crc32c(kind, payload)`, with little-endian
+//! numbers. The stream of frames may be cut into chunks anywhere. The payloads are:
 //!
-//! Version 2 can be [resumed](ShardSnapshot::resume). Its first frame also numbers the blocks for the receiver,
-//! and a frame of kind 4 stands for the first rows of a block, which the receiver has staged.
+//! * Kind 1, the first frame: `version`, then the meta row.
+//! * Kind 2: `family u8`, then rows. Each row is a length-prefixed key (without the replica's prefix) and value. Rows
+//!   ascend within a column family.
+//! * Kind 3, the last frame: the number of rows.
+//!
+//! Version 2 can be [resumed](ShardSnapshot::resume). Its first frame also assigns the receiver's numbers to the
+//! blocks. A frame of kind 4 is sent in place of the first rows of a block if the receiver has already staged these
+//! rows.
 
 pub(crate) mod install;
 mod numbering;
@@ -63,10 +67,11 @@ pub struct ShardSnapshot {
     ranges: Vec<RowRange>,
     at: NextFrame,
     rows: u64,
-    /// For version 2: the offsets of the blocks' numbers on the receiver.
+    /// The number that each block gets on the receiver, as an offset from the receiver's first reserved number. `None`
+    /// for version 1.
     offsets: Option<Vec<u64>>,
-    /// The digests of what the receiver has staged, keyed by the number of the local block that may begin with the same
-    /// rows.
+    /// The digests of the blocks that the receiver has staged. Each is keyed by the number of the local block that may
+    /// begin with the same rows.
     staged: HashMap<u64, Digest>,
     skipped_bytes: u64,
 }
@@ -169,7 +174,8 @@ impl ShardSnapshot {
             });
         self.staged = alike.collect();
         self.offsets = Some(offsets);
-        // The rows of series change with each flush and aren't staged. They go last, so that an interruption rarely wastes them.
+        // Send the rows of the `series` column family last. They change with each flush and aren't staged, so any that
+        // were sent before an interruption would be wasted.
         self.ranges.order_by_key(|range| range.cf == CF_SERIES);
         true
     }
@@ -299,8 +305,9 @@ impl ShardSnapshot {
         Ok((rows > 0).then(|| frame(KIND_ROWS, &payload)))
     }
 
-    /// Passes the rows of a range to `take`, starting at a key, and returns the key of the first row that `take`
-    /// refuses. The rows' checksums are checked here, because a receiver that finds damage can do nothing about it.
+    /// Passes the rows of a range to `take`, starting at the key `from`. Returns the key of the first row for which
+    /// `take` breaks, or `None` at the end of the range. The rows' checksums are checked here on the sender, because a
+    /// receiver that finds damage can do nothing about it.
     fn read_rows(
         &self,
         range: usize,

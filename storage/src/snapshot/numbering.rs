@@ -1,7 +1,9 @@
-//! Chooses the numbers that a snapshot's blocks get on the receiver, so that it can reuse what it has staged.
+//! Chooses the numbers that a snapshot's blocks get on the receiver, so that the receiver can reuse the blocks that it
+//! has staged.
 //!
-//! The numbers have to ascend as on the sender, because tombstones hide blocks by their numbers. Another leader, or
-//! the same one later, may have other blocks, or the same ones in another order.
+//! The numbers have to ascend as on the sender, because tombstones hide blocks by their numbers. Between two attempts
+//! the sender's blocks may change, for example with a new leader: there may be other blocks, or the same blocks in
+//! another order.
 
 use hashbrown::HashMap;
 
@@ -10,18 +12,18 @@ use crate::disk::staged::Staged;
 /// The distance between new numbers, which leaves room for blocks that a later attempt puts between them.
 const SPACING: u64 = 16;
 
-/// A staged block that the sender may have.
+/// A staged block that has the same fingerprint as the sender's block with the index `index`.
 struct Candidate {
     index: u64,
     offset: u64,
-    /// The most bytes that can be reused up to and including this candidate. `previous` is the candidate before it in
-    /// that solution.
+    /// The maximum number of bytes that can be reused by a sequence of candidates that ends with this one. `previous`
+    /// is the candidate before this one in that sequence.
     bytes: u64,
     previous: Option<usize>,
 }
 
-/// For the sender's blocks, given by their fingerprints, returns ascending offsets from the first reserved number.
-/// They keep as many staged bytes in place as possible.
+/// Returns an offset from the first reserved block number for each of the sender's blocks, which are given by their
+/// fingerprints. The offsets ascend, and are chosen so that as many staged bytes as possible keep their block number.
 pub(super) fn offsets(fingerprints: &[u64], staged: &Staged) -> Vec<u64> {
     let kept = kept_in_place(fingerprints, staged);
     let last_kept = kept.keys().copied().max();

@@ -13,7 +13,8 @@ use crate::disk::rows::{BLOCK_PREFIX_BYTES, CF_CHUNKS, KIND_INDEX, KIND_LABELS, 
 use crate::disk::staged::fingerprint;
 use crate::error::StorageError;
 
-/// The number of consecutive ids whose label rows form one run in a backup. New series then change only the last run.
+/// The number of consecutive series ids whose label rows are kept together in a backup. Each such run begins a new
+/// object, so new series change only the last run.
 const LABEL_RUN_IDS: u64 = 8_192;
 
 /// A block, an index block, or all rows of one other kind.
@@ -29,13 +30,14 @@ pub struct Section {
     range: usize,
 }
 
-/// The flushed and the archived samples of a snapshot. Deleted ones count until they are compacted.
+/// A summary of the flushed and the archived samples of a snapshot. Deleted samples are counted until a compaction
+/// removes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SampleSummary {
     /// The number of samples.
     pub samples: u64,
-    /// The start of the time range that was visible when the snapshot was taken, Unix milliseconds. `None` if there are
-    /// no samples.
+    /// The time of the oldest sample, or the start of the retention when the snapshot was taken if that is later, in
+    /// Unix milliseconds. `None` if there are no samples.
     pub oldest_ms: Option<i64>,
 }
 
@@ -65,7 +67,7 @@ impl ShardSnapshot {
         }
     }
 
-    /// All sections, in the order in which a seed takes them.
+    /// Returns all sections, in the order in which they have to be passed to a `Seed`.
     pub fn sections(&self) -> Vec<Section> {
         let mut sections: Vec<Section> = (0..self.ranges.len()).map(|range| self.section(range)).collect();
         sections.order_by_key(|section| section.prefix.first() == Some(&FAMILY_SERIES));
@@ -112,8 +114,8 @@ impl ShardSnapshot {
     }
 
     /// Passes the rows of a section to `take`, starting at the key `from`, which is empty in the first call. Keys don't
-    /// include the prefix. Returns the key to continue from if `take` has refused a row, or if a backup should begin a
-    /// new object at that key.
+    /// include the section's prefix. Returns the key to continue from if `take` breaks, or if a backup should begin a
+    /// new object at that key. Returns `None` at the end of the section.
     pub fn read_section(
         &self,
         section: &Section,

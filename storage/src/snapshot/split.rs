@@ -2,8 +2,9 @@
 //! (BAK-7).
 //!
 //! The series of the other children are removed from the rows that a replica loads into memory. In index blocks they
-//! are marked as deleted, and a tombstone hides their samples, so flushes and compactions remove the rest. Ids don't
-//! change, so the rows of samples and archived days stay valid. The result depends only on the backup and the child.
+//! are only marked as deleted, and a tombstone hides their samples. Later flushes and compactions then remove them from
+//! the disk. Ids don't change, so the rows of samples and archived days stay valid. The result depends only on the
+//! backup and the child.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,7 +39,8 @@ pub trait Child {
     fn has_family(&self, tenant: &str, family: &str) -> bool;
 }
 
-/// The kind of the rows in a section of series.
+/// Returns the kind of the rows in the section with this prefix, or `None` if the section isn't in the `series` column
+/// family.
 fn kind_of(prefix: &[u8]) -> Option<u8> {
     let after_epoch = prefix.strip_prefix(&[FAMILY_SERIES])?.get(size_of::<u64>()..)?;
     after_epoch.first().copied()
@@ -85,7 +87,7 @@ impl<'a> Split<'a> {
         }
     }
 
-    /// Whether a split needs the section with this prefix. It needs no samples.
+    /// Whether a split needs the section with this prefix. It needs all sections except the blocks of samples.
     pub fn reads(prefix: &[u8]) -> bool {
         kind_of(prefix).is_some()
     }
@@ -224,7 +226,7 @@ fn numbered(rows: impl IntoIterator<Item = Vec<u8>>) -> Rows {
 /// The differences between the rows of a child and those of its parent.
 #[derive(Default)]
 pub(super) struct ChildRows {
-    /// The rows that replace sections, by the kind of the rows.
+    /// The rows that replace sections, keyed by the kind of the rows.
     replacements: BTreeMap<u8, Rows>,
     /// The series whose label rows are left out.
     without_labels: RoaringBitmap,
