@@ -110,12 +110,12 @@ impl Store {
         Ok(keys.into_iter().map(|key| (key.shard, key.replica)).collect())
     }
 
-    /// Deletes all rows of a replica, durably. If the replica is open, it refuses all further work. Wait until it [is
-    /// no longer used](Shard::is_used), or its readers fail.
+    /// Deletes all rows of a replica, durably. If the replica is open, it refuses all further work. The caller should
+    /// first wait until the replica [is no longer used](Shard::is_used), because its readers would fail.
     ///
     /// Whole files are deleted first, one block at a time, because many at once would stall the file system. `pause` is
-    /// called after each block, and may break. The rest of the replica then stays until the next call, without its meta
-    /// row. Returns whether everything is gone.
+    /// called after each block. If it returns `Break`, the rest of the replica stays until the next call, without its
+    /// meta row. Returns whether everything is gone.
     pub fn drop_shard(
         &self,
         shard: u32,

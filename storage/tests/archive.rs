@@ -143,7 +143,7 @@ impl Group {
         self.append(entry.unwrap());
     }
 
-    /// Does all steps of a backup, and returns the number of items.
+    /// Does all steps by which a backup archives days, and returns the number of items that were prepared.
     pub(crate) fn back_up(&mut self) -> usize {
         self.open();
         let items = self.prepare(0);
@@ -359,8 +359,8 @@ fn closed_days_take_only_backfill_and_an_archived_sample_never_changes() {
 fn apply_finds_the_same_whether_or_not_a_replica_has_flushed_a_listed_day() {
     let mut group = five_days(2);
     group.back_up();
-    // The second replica still had all samples in memory. In the writes below, `append` asserts that both replicas have
-    // the same outcomes.
+    // The second replica hasn't flushed, so it had all samples in memory when the days were listed. In the writes
+    // below, `append` asserts that both replicas have the same outcomes.
     assert_eq!(group.try_read(1, (i64::MIN, i64::MAX)).unwrap(), group.read());
     group.import(0, 20..30, 2.0);
     group.import(OF_HISTOGRAMS, 20..30, 2.0);

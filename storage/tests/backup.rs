@@ -8,7 +8,7 @@ use quorate_storage::{Child, LogPosition, Needed, Seed, Split};
 use crate::resuming::{assert_copy, delete, noise, three_days, write};
 use crate::support::{Node, Replica};
 
-/// The number is small, so that sections are read in several pieces.
+/// The number of rows that are read at a time. It is small, so that sections are read in several pieces.
 const ROWS_PER_PIECE: usize = 3;
 
 type Row = (Vec<u8>, Vec<u8>);
@@ -109,7 +109,8 @@ fn samples_that_are_deleted_and_not_yet_compacted_stay_deleted() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
-    /// Each backup reuses the rows of the one before wherever prefix and fingerprint are the same.
+    /// A backup reuses the rows of the previous backup for each section whose prefix and fingerprint are unchanged, so
+    /// the test checks that these sections have the same rows.
     #[test]
     fn an_incremental_backup_is_restored_as_its_source_after_an_interruption(
         steps in prop::collection::vec((0u8..4, 0i64..4), 1..12),

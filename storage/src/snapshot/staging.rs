@@ -1,8 +1,9 @@
-//! Keeps the blocks of a snapshot as they arrive, so that another attempt can resume where this one stops.
+//! *Stages* the blocks of a snapshot: keeps them as they arrive, so that another attempt can resume where this one
+//! stops.
 //!
-//! Rows are ingested in pieces, and after each piece the staging row describes them. They are deleted when another
-//! snapshot doesn't list them, when the replica has reached the same index without them, or when the replica is
-//! deleted.
+//! Rows are ingested in pieces, and after each piece the staging row is updated to describe them. Staged rows are
+//! deleted when another snapshot doesn't list their block, when the replica has reached the snapshot's log index
+//! without them, or when the replica is deleted.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -19,7 +20,8 @@ use crate::disk::staged::{Digest, RESERVED_NUMBERS, Staged, StagedBlock, fingerp
 use crate::error::StorageError;
 use crate::shard::Shard;
 
-/// The maximum size of a piece, and so the most that an interruption can lose. Each piece is a file of the database.
+/// The size at which a piece is ingested at the latest. It bounds the data that an interruption can lose. Each piece is
+/// a file of the database.
 const PIECE_BYTES_MAX: u64 = 64 << 20;
 /// A small snapshot has about this many pieces, so that an interruption loses only a small share of it too.
 const PIECES_MIN: u64 = 32;
@@ -29,7 +31,7 @@ const PIECES_MIN: u64 = 32;
 pub struct StagedRows {
     /// The approximate disk space of the rows. The next snapshot reuses or frees it.
     pub disk_bytes: u64,
-    /// For [`ShardSnapshot::resume`](crate::ShardSnapshot::resume) on the sender.
+    /// The description of the rows, which the sender passes to [`ShardSnapshot::resume`](crate::ShardSnapshot::resume).
     pub description: Vec<u8>,
 }
 
@@ -46,7 +48,7 @@ impl Shard {
     }
 
     /// Deletes the staged rows if the shard's durable state has reached the index of their snapshot, which makes them
-    /// useless.
+    /// useless. Does nothing while a snapshot is being staged.
     pub(crate) fn discard_overtaken(&self, durable_index: u64) -> Result<(), StorageError> {
         if self.is_staging.swap(true, SeqCst) {
             return Ok(());
@@ -71,7 +73,8 @@ pub(super) struct Staging {
     shard: Arc<Shard>,
     /// What is staged, including the rows of the current piece.
     staged: Staged,
-    /// The fingerprints of the snapshot's blocks, by offset.
+    /// The fingerprints of the snapshot's blocks, keyed by offset. A block's *offset* is its number on this replica
+    /// minus the first reserved number.
     fingerprints: HashMap<u64, u64>,
     /// The offset of the block whose rows are arriving.
     current: Option<u64>,
@@ -81,7 +84,8 @@ pub(super) struct Staging {
 }
 
 impl Staging {
-    /// Begins an attempt in which the blocks of `source` get these offsets. Deletes the staged rows of other blocks.
+    /// Begins an attempt in which the blocks of `source` get these offsets. Deletes the staged blocks that don't match
+    /// the snapshot's block at their offset.
     pub(super) fn begin(
         shard: &Arc<Shard>,
         source: &ShardMeta,
@@ -226,7 +230,8 @@ impl Staging {
     }
 
     fn store(&self) -> Result<(), StorageError> {
-        // Dropping a replica poisons it, so this check ensures that no row is written for a dropped replica.
+        // `Store::drop_shard` poisons the replica, so this check ensures that no staging row is written for a replica
+        // that has been deleted.
         self.shard.check_poison()?;
         self.staged.store(&self.shard.db, self.shard.key)
     }

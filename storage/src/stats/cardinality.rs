@@ -38,7 +38,7 @@ impl SeriesMemory {
 struct Label {
     /// The number of series that have each value.
     values: HashMap<String, u64>,
-    /// Length of the value, summed over series.
+    /// The total length of the label's values over all series.
     value_bytes: u64,
 }
 
@@ -53,7 +53,8 @@ pub struct Cardinality {
     pub head_chunks: u64,
     /// Memory, of all tenants.
     pub memory: SeriesMemory,
-    /// Bounds of the active series' newest samples, Unix milliseconds; `None` without active series.
+    /// The earliest and the latest time among the newest samples of the active series, in Unix milliseconds. `None`
+    /// without active series.
     pub newest_ms: Option<(i64, i64)>,
     labels: BTreeMap<String, Label>,
 }

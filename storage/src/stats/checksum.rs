@@ -178,7 +178,8 @@ struct Digest {
     samples: u64,
 }
 
-/// Metadata, exemplars with the labels of their series instead of ids, and the list of archived days.
+/// Encodes what the checksum covers besides samples: the metadata, the exemplars and the list of archived days.
+/// Exemplars are encoded with the labels of their series instead of its id.
 fn exemplars_and_metadata_bytes(state: &State) -> Vec<u8> {
     let mut out = Vec::new();
     if state.metadata.count() > 0 {

@@ -58,7 +58,7 @@ impl CodecStats {
     }
 }
 
-/// Flushed chunks of all tenants, over shards.
+/// Statistics of the flushed chunks of all tenants, summed over shards. Here a *chunk* is a column of a row group.
 #[derive(Clone, Debug, Default)]
 pub struct ChunkStats {
     /// The distribution of the number of samples per chunk.

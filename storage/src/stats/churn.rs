@@ -1,5 +1,6 @@
-//! Which series of a shard began and ended, when, and which labels are new. This shows why the number of series
-//! grows.
+//! Which series of a shard began and ended, when, and which labels are new. This shows why the number of series grows.
+//! In this file, a series has *ended* if it has had no sample for a time that the caller chooses, whether or not it is
+//! an ended series for the shard.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -18,9 +19,9 @@ use crate::stats::cardinality::{METRIC, count_values, top};
 pub struct SpanChurn {
     /// Series that were active in the span.
     pub active: u64,
-    /// The active series that were in no earlier span.
+    /// The number of active series that were in no earlier span.
     pub began: u64,
-    /// The series whose newest sample lies in the span, and is old enough for them to count as ended.
+    /// The number of series whose newest sample lies in the span, and is old enough for the series to count as ended.
     pub ended: u64,
 }
 
@@ -32,7 +33,7 @@ struct Split {
     lasting: RoaringBitmap,
 }
 
-/// The series of a label pair.
+/// The counts for one label pair. `churned` is the number of its series that began or ended.
 #[derive(Clone, Copy, Debug, Default)]
 struct Pair {
     churned: u64,
@@ -40,19 +41,20 @@ struct Pair {
     lasting: bool,
 }
 
-/// The series of one tenant that began or ended within a window of time, over shards.
+/// The series of one tenant that began or ended within a window of time, summed over shards.
 #[derive(Clone, Debug, Default)]
 pub struct Churn {
     /// The number of series that began or ended.
     pub series: u64,
     spans: BTreeMap<i64, SpanChurn>,
-    /// The series of each label pair, by name and value.
+    /// The counts of each label pair, keyed by name and then by value.
     labels: BTreeMap<String, HashMap<String, Pair>>,
 }
 
 impl Churn {
     /// Computes the churn in the spans that overlap the last `window_ms` of each shard's log time. A series counts as
-    /// ended if it got no sample in the last `ended_ms`. The series in a shard's oldest span may have begun earlier.
+    /// ended if it got no sample in the last `ended_ms`. Series in memory that are in a shard's oldest span don't count
+    /// as having begun there, because they may have begun earlier.
     pub fn of(
         shards: &[Arc<Shard>],
         tenant: &str,

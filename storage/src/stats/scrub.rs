@@ -1,7 +1,8 @@
-//! Scrubbing: reading the durable rows of an open replica through their checksums, in small steps.
+//! Scrubbing: reading the durable rows of an open replica in small steps, to verify their checksums.
 //!
-//! RocksDB checks each data block that it reads, keys included, and each row has a checksum of its own. No rows are pinned
-//! between two steps. Rows that are replaced meanwhile are skipped, because their successors have just been written.
+//! RocksDB checks each data block that it reads, keys included, and each row has a checksum of its own. No rows are
+//! pinned between two steps. Rows that are replaced meanwhile are skipped, because their successors have just been
+//! written.
 
 use std::ops::ControlFlow;
 use std::path::PathBuf;
@@ -19,7 +20,7 @@ use crate::shard::Shard;
 /// A step ends when it has read this many bytes.
 const STEP_BYTES: u64 = 1 << 20;
 
-/// How far the scrub of one replica is.
+/// The progress of the scrub of one replica.
 #[derive(Debug)]
 pub struct Scrub {
     /// The ranges that are left. The last one is being read.
@@ -37,7 +38,7 @@ struct ScrubRange {
     /// The key to continue from.
     next: Vec<u8>,
     rows: u64,
-    /// The number of rows in the range, if the meta row says so.
+    /// The number of rows that the range should have, or `None` if that isn't checked.
     expected_rows: Option<u64>,
 }
 
@@ -76,7 +77,7 @@ impl Shard {
         self.damage.note(error);
     }
 
-    /// Lists what is durable now, for [`Self::scrub_step`].
+    /// Begins a scrub of the rows that are durable now. Pass the result to [`Self::scrub_step`].
     pub fn begin_scrub(&self) -> Scrub {
         let earlier_findings = self.damage.count();
         let flushed = self.state.read().flushed.clone();
@@ -193,8 +194,8 @@ impl Shard {
 
     fn check_meta_row(&self) -> Result<(), StorageError> {
         let shard = self.key.shard;
-        // Check this before reading the row, because the row is written before the state that it describes becomes
-        // visible.
+        // Find out whether a meta row is expected before reading it. A first flush writes the row before its state
+        // becomes visible, so in the opposite order a concurrent flush could make the row seem to be missing.
         let is_expected = self.durable().position.is_some();
         let mut options = ReadOptions::default();
         options.fill_cache(false);

@@ -165,14 +165,14 @@ impl Pass<'_> {
             let Some(metric) = self.known.metrics.get(column.series) else {
                 let meta = self.known.meta;
                 // A column of an unknown series is a problem only if the series can't have been retired. From format
-                // level 6 on, any series may have been: a deletion retires series too, and the watermark may have gone
-                // back since.
+                // level 6 on, any series may have been retired: a deletion retires series too, and the watermark may
+                // have gone back since.
                 let may_be_retired = meta.clock.limits().active_series
                     || *last_ms < meta.retentions.latest_watermark_ms(&meta.clock);
                 if column.series >= meta.next_id || !may_be_retired {
                     problems.add(format!("{what}: no such series is registered"));
                 }
-                // The series is retired.
+                // Without a registered series, the column's sort key is unknown, so skip the checks of its order.
                 continue;
             };
             let own = RowGroupKey {

@@ -17,7 +17,7 @@ pub struct EntrySummary {
     pub new_series: u64,
 }
 
-/// Checks an entry from end to end.
+/// Validates a whole entry, and returns its summary.
 pub fn describe_entry(bytes: &[u8]) -> Result<EntrySummary, EntryError> {
     let entry = entry::decode(bytes)?;
     let mut summary = EntrySummary {

@@ -78,7 +78,7 @@ impl StoredReplica {
         self.meta.as_ref().map(|meta| meta.clock.watermark_ms)
     }
 
-    /// The days that are in the archive. Their samples are neither dumped nor verified.
+    /// Returns the number of days that are in the archive. Their samples are neither dumped nor verified.
     pub fn archived_days(&self) -> usize {
         self.meta.as_ref().map_or(0, |meta| meta.archived.days.len())
     }
@@ -133,8 +133,8 @@ pub(crate) fn replica_keys(db: &Db) -> Result<Vec<ReplicaKey>, StorageError> {
         }
         let failed = || StorageError::rocks(0, "listing replicas");
         match rows.status().map_err(failed()) {
-            // A damaged replica has to be listed, or it couldn't be erased. The first keys of the files reveal the
-            // replicas that come after the damage.
+            // A damaged replica has to be listed, or it couldn't be erased. The iterator can't get past the damage, so
+            // find the remaining replicas by the first key of each file.
             Err(error) if error.is_damage() && family != CF_SHARD_META => {
                 let files = db.live_files().map_err(failed())?.into_iter();
                 let files = files.filter(|file| file.column_family_name == family);
