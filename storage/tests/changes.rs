@@ -1,5 +1,5 @@
-//! Tests that a time range which a shard doesn't report as changed still has the same samples, regardless of what was
-//! written, deleted, expired or moved since.
+//! Tests that the samples of a time range stay the same unless the shard reports the range as changed, regardless of
+//! what was written, deleted, expired or moved in the meantime.
 
 use std::collections::BTreeMap;
 

@@ -105,7 +105,7 @@ fn a_crash_at_any_step_leaves_the_old_or_the_new_blocks() {
     fill(&node, 3);
     let content = node.shard.checksum().unwrap();
     let mut left = Vec::new();
-    // Simulate a crash after each series that the compaction writes.
+    // Simulate a crash after each series that the compaction writes, and after each later step.
     let merged = node.shard.compact(Compaction::All, &mut |_| {
         left.push(("writing", 3, disk.after_a_crash()));
         ControlFlow::Continue(())

@@ -118,7 +118,7 @@ fn series_that_are_replaced_daily_never_reach_the_limit_and_leave_memory() {
 #[test]
 fn history_in_fast_motion_leaves_memory_while_a_sender_that_catches_up_keeps_its_series() {
     let mut replica = replica(1_000_000);
-    // One large request must not make later rounds of ending series less frequent.
+    // This large request must not make the shard's later passes that end inactive series less frequent.
     write(&mut replica, BASE_MS, 200_000..260_000, BASE_MS - 30 * DAY);
     for day in 0..8 {
         write(
@@ -233,7 +233,8 @@ fn start_timestamps_and_exemplars_outlast_the_end_of_series() {
             }
             part.exemplar(0, now_ms, 1.0, &Labels::from_pairs([("trace_id", "t")]).unwrap());
         });
-        // Let time pass. The series with the exemplar doesn't end, but its hidden series does.
+        // Let time pass. The series with the exemplar doesn't end, but the hidden series with its start timestamps
+        // does.
         replica.append(encode_write_entry(now_ms + DAY / 2, &[]));
         assert_eq!(read(&replica, "v0")[0].starts.last(), Some(&(now_ms - 7)));
         replica.node.flush();

@@ -25,7 +25,7 @@ struct Write {
     tenant: usize,
     series: usize,
     steps_ago: i64,
-    /// The value of the sample. The highest one stands for a native histogram.
+    /// The value of the sample. The highest possible value stands for a native histogram.
     value: u8,
     by_id: bool,
 }
@@ -105,7 +105,7 @@ struct World {
     now_ms: i64,
     of_all: Retention,
     own: Retention,
-    /// All samples that are kept, by tenant and series.
+    /// All samples that are kept, keyed by tenant and series.
     kept: BTreeMap<(usize, usize), Samples>,
     ids: BTreeMap<(usize, usize), u64>,
 }

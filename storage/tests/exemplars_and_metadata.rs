@@ -254,8 +254,8 @@ fn exemplars_go_with_retention_and_none_is_taken_beyond_the_bounds_of_time() {
 
 #[derive(Clone, Debug)]
 enum Op {
-    /// Writes exemplars and metadata. The fields are the tenant, the exemplars (series, timestamp and value), and the
-    /// metric families.
+    /// Writes exemplars and metadata. The fields are: whether to use the second tenant, the exemplars (series,
+    /// timestamp and value), and the metadata (family and help).
     Write(bool, Vec<(usize, i64, u8)>, Vec<(u8, u8)>),
     Limits(u64, u64),
     Delete(usize, i64, i64),
@@ -280,7 +280,7 @@ fn ops() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// A replica that flushes, restarts and installs, and one that only applies the log.
+/// Two replicas: one that flushes, restarts and installs snapshots, and one that only applies the log.
 struct Pair {
     disks: Vec<Disk>,
     node: Option<Node>,

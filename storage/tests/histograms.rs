@@ -61,7 +61,7 @@ fn fill(node: &Node, series: usize, steps: std::ops::Range<i64>) {
     }
 }
 
-/// The time and the value of a sample, which is a number or a histogram.
+/// The time and the value of a sample. `Ok` holds the bits of a float, and `Err` holds a histogram.
 type Row = (i64, Result<u64, Histogram>);
 
 fn expected(steps: std::ops::Range<i64>) -> Vec<Row> {

@@ -51,7 +51,7 @@ fn a_sound_database_has_no_problems() {
     assert_eq!((report.series, report.generations, report.samples), (20, 3, 1800));
     assert!(report.leftovers.is_empty());
     let merged = node.compact().unwrap();
-    // A merge that has not taken effect leaves its rows behind.
+    // A merge that has not taken effect yet has unlisted rows, which are reported as leftovers.
     assert_eq!(verify(&node).leftovers, [CF_CHUNKS]);
     node.commit(node.shard.begin_swap(merged).unwrap().unwrap());
     let report = verify(&node);

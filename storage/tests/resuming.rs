@@ -69,7 +69,8 @@ fn resumed(from: &Node, to: &Node) -> ShardSnapshot {
     snapshot
 }
 
-/// Sends at most this many chunks, and installs the snapshot if that is all of it. Returns the bytes sent and skipped.
+/// Sends at most `chunks` chunks, and installs the snapshot if the transfer is then complete. Returns the bytes sent
+/// and skipped.
 fn try_send(from: &Node, to: &Node, chunks: usize) -> Result<(u64, u64), StorageError> {
     let mut snapshot = resumed(from, to);
     let mut install = to.shard.begin_install()?;
@@ -174,7 +175,7 @@ fn another_leader_skips_the_blocks_that_it_has_too() {
     let source = three_days(1.5);
     let mut other = Replica::new();
     let mut copy = Replica::new();
-    // The other source flushes each entry by itself, so its blocks have other numbers.
+    // The other source flushes after every entry, so its blocks have other numbers.
     for entry in source.log.clone() {
         other.append(entry);
         other.node.flush();
@@ -286,7 +287,7 @@ enum Step {
     Delete(i64),
     Flush(usize),
     Compact(usize),
-    /// A source sends this many chunks.
+    /// The source with the first number sends at most the second number of chunks.
     Send(usize, usize),
     RestartReceiver,
 }

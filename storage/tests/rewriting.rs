@@ -94,7 +94,7 @@ fn a_deletion_between_two_samples_rewrites_nothing() {
     let mut replica = four_days();
     delete(&mut replica, 0, START_MS + 1, START_MS + HOUR_MS - 1);
     assert_eq!(round(&replica, Urgency::Background), [0; 0]);
-    // The day was found clean before, but a later deletion must still cause a rewrite.
+    // The first round found no deleted sample in the day, but a later deletion must still cause a rewrite.
     delete(&mut replica, 0, START_MS + 1, START_MS + HOUR_MS);
     assert_eq!(round(&replica, Urgency::Background), [0]);
 }
@@ -125,7 +125,8 @@ fn a_day_is_rewritten_once_when_a_tenant_s_watermark_has_passed_it() {
     replica.append(encode_retentions_entry(NOW_MS, &retentions));
     let pass =
         |replica: &mut Replica, hours| replica.append(encode_write_entry(NOW_MS + hours * HOUR_MS, &[]));
-    // The watermark lies in the third day, and the first holds nothing of the tenant.
+    // The tenant's watermark lies in the third day, and the first day has no samples of the tenant. So only the second
+    // day is rewritten.
     pass(&mut replica, 2);
     assert_eq!(round(&replica, Urgency::Background), [1]);
     pass(&mut replica, 6);

@@ -49,16 +49,19 @@ const WHOLE: Part = Part { number: 0, count: 1 };
 
 #[derive(Clone, Debug)]
 enum Op {
-    /// A sample for each of these series of a tenant, this many hours ago.
+    /// Writes a sample for each series in the range. The fields are the tenant, the series, and how many hours ago the
+    /// samples are.
     Write(usize, Range<usize>, i64),
     WaitHours(i64),
-    /// The samples of a series from this many hours ago on.
+    /// Deletes the recent samples of a series. The fields are the tenant, the series, and how many hours ago the
+    /// deleted range begins.
     Delete(usize, usize, i64),
     Flush,
     Compact,
 }
 
-/// Adds a sample of a series. The number of the series decides its kind.
+/// Adds a sample of a series. The series' number decides whether it gets a delta, a histogram or a float, and whether a
+/// float comes with a start timestamp or an exemplar.
 fn add_series(part: &mut PartBuilder, series: usize, timestamp_ms: i64) {
     let own = labels(series);
     let value = (timestamp_ms % 1_000 + series as i64) as f64;
@@ -134,7 +137,7 @@ impl Op {
     }
 }
 
-/// What a shard answers, by tenant, kind of question, and series or family.
+/// The results of reading a shard, keyed by tenant, kind of data, and series or family.
 type Answers = BTreeMap<(&'static str, &'static str, String), String>;
 
 /// Collects a shard's answers, and asserts that all of them belong to this part.
@@ -171,7 +174,7 @@ fn answers(shard: &Shard, of: Part) -> Answers {
     all
 }
 
-/// The values of a label by tenant. They come from the index alone.
+/// Returns the values of the label `s`, each with its tenant. They come from the index alone.
 fn label_values(shard: &Shard) -> Vec<(&'static str, String)> {
     let of_tenant = |tenant| {
         let values = shard.label_values(tenant, "s", &[], ALL.0, ALL.1).unwrap();

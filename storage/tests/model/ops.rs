@@ -62,7 +62,7 @@ pub enum Op {
     Compact,
     /// Begins to swap in a compacted block.
     Swap,
-    /// Loses what is in memory; the flag says whether a pending flush's rows had become durable.
+    /// Crashes and reopens the store. The flag says whether a pending flush's rows had become durable.
     Crash(bool),
     /// Continues in an empty store that installs a snapshot.
     Move,

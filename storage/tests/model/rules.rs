@@ -11,7 +11,8 @@ use super::value::{Value, same};
 #[derive(Default)]
 pub struct Model {
     pub series: BTreeMap<(usize, usize), BTreeMap<i64, Value>>,
-    /// The newest time of each series. It survives the retention watermark, because the rule on order needs it.
+    /// The newest timestamp of each series. It is kept even when that sample has expired, because the out-of-order
+    /// check needs it.
     newest: BTreeMap<(usize, usize), i64>,
     /// The oldest time that each series has had since it was last deleted completely.
     oldest: BTreeMap<(usize, usize), i64>,
