@@ -389,8 +389,9 @@ fn children_share_archived_days_and_the_deletions_that_mask_them() {
     assert_eq!(together(&children), expected);
 }
 
-/// Generates an operation. Backfill is optional, because which past samples are accepted depends on when series have
-/// ended, and so on the other series of the shard.
+/// Generates an operation. Backfill can be turned off, because a child and its parent may accept different past
+/// samples. Which of them a shard accepts depends on when its series have ended, and that depends on the shard's other
+/// series.
 fn op(with_backfill: bool) -> impl Strategy<Value = Op> {
     let hours = prop_oneof![3 => Just(0), 1 => 0..if with_backfill { 50i64 } else { 1 }];
     let write = (0..2usize, 0..20usize, 1..20usize, hours);

@@ -13,8 +13,8 @@ fn apply(node: &Node, entry: &[u8]) {
     node.shard.apply(LogPosition { term: 1, index }, entry).unwrap();
 }
 
-/// Writes samples a second apart to a series with starts and to one without. The counter restarts before the second
-/// sample.
+/// Writes samples a second apart to two series, of which only the first has start timestamps. The counter restarts
+/// before the second sample.
 fn write(node: &Node, samples: std::ops::Range<i64>) {
     let mut part = PartBuilder::new("acme", 1);
     let with = part.series(labels(0).as_bytes());

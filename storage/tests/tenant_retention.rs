@@ -187,7 +187,8 @@ proptest! {
     }
 }
 
-/// What is hidden does not stay on disk when its blocks are merged, and its series are retired.
+/// Samples that a tenant's retention hides are removed from the disk when their blocks are merged, and their series are
+/// retired.
 #[test]
 fn merges_drop_what_a_tenant_does_not_keep() {
     let mut world = World::new();

@@ -51,7 +51,7 @@ fn write(replica: &mut Replica, now_ms: i64, timestamp_ms: i64) -> PartOutcome {
     })
 }
 
-/// Removes from the disk all that may be removed.
+/// Flushes and compacts, which removes from the disk all samples that may be removed.
 fn settle(replica: &Replica) {
     replica.node.flush();
     while replica.node.compact_and_swap() {}
@@ -140,7 +140,7 @@ fn nothing_is_lost_to_a_clock_that_was_years_ahead() {
 }
 
 /// After a restart the removal time lags, so some samples are hidden but not removed, and a longer retention shows them
-/// again. Shortening the retention first makes no difference, nor does a removal time that has gone back since.
+/// again. The result is the same if the retention is shortened first, and if a later entry has an earlier removal time.
 #[test]
 fn a_longer_retention_shows_only_what_the_removal_time_has_not_reached() {
     for retentions in [&[60 * DAY][..], &[10 * DAY, 60 * DAY]] {
@@ -215,7 +215,7 @@ fn the_removal_time_frees_the_disk_also_while_it_is_behind() {
         stored_after(&mut replica, encode_time_entry(later_ms, BASE_MS + 2 * DAY)),
         8
     );
-    // The grace period of a shorter retention passes with the removal time too.
+    // The grace period of a shortened retention is also measured by the removal time, and not by the log's time.
     assert_eq!(
         stored_after(&mut replica, encode_limits_entry(later_ms, &limits(5 * DAY))),
         8

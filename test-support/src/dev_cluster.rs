@@ -48,8 +48,8 @@ struct Announcement {
 }
 
 impl DevCluster {
-    /// Starts a new cluster, or the one in `directory`, and waits until every shard has a leader. `program` is a
-    /// `quorate` without arguments, and `configure` may add flags and variables to the command.
+    /// Starts a new cluster, or restarts the one in `directory`, and waits until every shard has a leader. `program` is
+    /// a `quorate` command without arguments, and `configure` may add flags and environment variables to it.
     pub fn start(
         mut program: Command,
         directory: &Path,

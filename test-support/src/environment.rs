@@ -1,9 +1,9 @@
 //! Settings of tests that come from the environment.
 
-/// A number from an environment variable, or `default`.
+/// Returns the number in an environment variable, or `default` if the variable isn't set.
 ///
 /// # Panics
-/// When the variable is set to something else.
+/// If the variable is set to something other than a whole number.
 pub fn number_from_env(name: &str, default: u64) -> u64 {
     match std::env::var(name) {
         Ok(text) => text

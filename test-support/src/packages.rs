@@ -50,7 +50,8 @@ fn fill_once(directory: PathBuf, fill: impl FnOnce(&Path) -> Result<()>) -> Resu
     let unfinished = tempfile::tempdir_in(directory.with_file_name(""))?;
     fill(unfinished.path())?;
     let renamed = std::fs::rename(unfinished.path(), &directory);
-    // Another process may have installed the same packages meanwhile.
+    // Ignore a failed rename if the directory exists now, because another process may have installed the same packages
+    // meanwhile.
     if !directory.exists() {
         renamed.with_context(|| format!("can't create {}", directory.display()))?;
     }

@@ -14,7 +14,7 @@ pub struct ProcStat {
     pub session: u32,
     /// Whether this is a kernel thread.
     pub is_kernel: bool,
-    /// The processor time that the process has used, in user and kernel mode.
+    /// The processor time that the process has used in user and kernel mode, in clock ticks.
     pub ticks: u64,
     /// The number of threads.
     pub threads: u64,

@@ -15,7 +15,7 @@ use crate::{ProcStat, wait};
 const LOG_TAIL_BYTES: usize = 8_192;
 /// The polling interval while a process starts. It is short compared with a restart, which benchmarks time.
 const START_POLL: Duration = Duration::from_millis(10);
-/// How long a process that starts may take to respond to one request.
+/// How long a starting process may take to respond to one request.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A child process that is killed when this value is dropped. Use it if you need the child's pipes, and a [`Process`]
@@ -122,7 +122,7 @@ impl Process {
         self.await_success(limit)
     }
 
-    /// Sends SIGKILL and waits for the end.
+    /// Sends SIGKILL and waits until the process has ended. Fails if it had already ended for another reason.
     pub fn kill(&mut self) -> Result<()> {
         self.child.0.kill()?;
         let status = self.child.0.wait()?;
@@ -160,7 +160,7 @@ fn dying_with_this_process(command: &Command) -> Command {
 
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
-        // An error means that the process has ended already.
+        // Ignore errors, which mean that the process has ended already.
         let _ended = self.0.kill();
         let _reaped = self.0.wait();
     }

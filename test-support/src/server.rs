@@ -35,7 +35,7 @@ impl Server {
         })
     }
 
-    /// The flag `--peers` of a cluster that these nodes bootstrap.
+    /// Returns the flag `--peers` for a cluster whose initial nodes are `servers`.
     pub fn peers_flag<'a>(servers: impl IntoIterator<Item = &'a Server>) -> String {
         let peer = |server: &Server| format!("{}={}", server.id, server.grpc);
         format!(
@@ -44,7 +44,8 @@ impl Server {
         )
     }
 
-    /// Makes `program`, which is a `quorate` without arguments, run this node. More flags may follow.
+    /// Adds the arguments that run this node to `program`, which is a `quorate` command without arguments. The caller
+    /// may add more flags.
     pub fn command(&self, mut program: Command) -> Command {
         program.args(["server", "--http-listen", &self.http, "--grpc-listen", &self.grpc]);
         program.arg("--data-dir").arg(&self.data_dir);

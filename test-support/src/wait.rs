@@ -1,4 +1,4 @@
-//! Waiting for conditions, with a deadline and the reason why it wasn't met.
+//! Waits for conditions, up to a deadline. After a timeout, the error says why the condition wasn't met.
 
 use std::fmt::Display;
 use std::time::{Duration, Instant};

@@ -70,7 +70,8 @@ pub static TARGETS: [Target; 5] = [
 ];
 
 impl Target {
-    /// Panics if the input breaks something. Returns whether it was accepted.
+    /// Runs the target on an input, and returns whether the input was accepted. Panics if an invariant is violated, or
+    /// if the target takes more memory than its limit.
     pub fn check(&self, input: &[u8]) -> bool {
         let (accepted, bytes) = peak_of(|| (self.run)(input));
         assert!(bytes <= self.max_bytes, "{} took {bytes} bytes", self.name);

@@ -6,12 +6,13 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
 thread_local! {
-    /// The bytes in use now, and their peak. The count is below 0 if older memory was freed.
+    /// The bytes that this thread has in use, and their peak, both counted from the start of `peak_of`. The first
+    /// number is negative if more memory was freed than allocated since then.
     static USED: Cell<(isize, isize)> = const { Cell::new((0, 0)) };
     static ALLOCATIONS: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Runs `work`, and returns its result and its peak memory in bytes.
+/// Runs `work`, and returns its result and its peak memory in bytes. Only the allocations of this thread are counted.
 pub fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
     USED.set((0, 0));
     (work(), USED.get().1.unsigned_abs())

@@ -23,7 +23,7 @@ pub struct MemoryArchive {
     cached: Mutex<HashSet<(ItemRef, usize)>>,
     /// While this is set, every read fails.
     pub is_away: AtomicBool,
-    /// The number of calls that have read anything, including from the cache.
+    /// The number of reads of a directory or a frame, including reads from the cache and reads that fail.
     pub reads: AtomicU64,
     /// The number of frames that were read without a prefetch. With a real store, each of them would cost a sequential
     /// round trip.
@@ -40,7 +40,8 @@ struct Frames {
 
 impl ItemWriter for Frames {
     fn push(&mut self, row: Row<'_>) -> ControlFlow<()> {
-        // As in the store, a small chunk of a snapshot is a frame of its own.
+        // As in the real store, the last piece of a snapshot chunk begins a new frame as soon as the current frame has
+        // 4 KiB. So small chunks get frames of their own.
         let frame_bytes = if row.0 == LAST_PIECE {
             self.frame_bytes.min(4 << 10)
         } else {

@@ -54,12 +54,13 @@ pub struct Fake {
     pub query_outcome: Mutex<Option<Result<Value, ApiError>>>,
     /// While this is set, queries and writes wait until it is cancelled.
     pub hold: Mutex<Option<CancellationToken>>,
-    /// Responses of the ruler, in place of empty ones.
+    /// Responses for the ruler to give. Each replaces the default, empty response of the same variant.
     pub watch_answers: Mutex<Vec<RulerResponse>>,
     pub pending: Mutex<Vec<String>>,
     /// If this is set, all requests fail with this error.
     pub failure: Mutex<Option<ApiError>>,
-    /// This sender is dropped when the endless stream is dropped.
+    /// If this is set, `raw_stream` takes it and returns an endless stream. The sender is dropped together with that
+    /// stream, so that a test can see when this happens.
     pub streaming: Mutex<Option<oneshot::Sender<()>>>,
 }
 

@@ -2,8 +2,9 @@
 
 /// Defines the module `strategies` with the function `histograms`.
 ///
-/// It is a macro because the unit tests of `quorate-series` use it. A function would need that crate as a dependency,
-/// and would return the `Histogram` of a second build of it.
+/// This is a macro because the unit tests of `quorate-series` use it. A function would need `quorate-series` as a
+/// dependency, which Cargo would build a second time, so its `Histogram` would be a different type from the one under
+/// test.
 #[macro_export]
 macro_rules! define {
     () => {

@@ -99,9 +99,10 @@ pub const DECODERS: &[(&str, Decoder)] = &[
 ];
 
 impl Decoder {
-    /// Panics if something is wrong. Returns how many samples, spans or lines were read.
+    /// Decodes `body`, and returns how many samples, spans or lines were read. Panics if an invariant is violated.
     pub fn check(self, body: &[u8]) -> usize {
-        // The bits of the body's length select the settings, so that a seed can be a plain body.
+        // The bits of the body's length select the settings, so that a seed needs no bytes for them and can be a plain
+        // request body.
         let is_on = |bit: u32| body.len() >> bit & 1 == 1;
         let naming = Naming {
             otlp: Translation {
@@ -215,8 +216,8 @@ fn spans(format: SpanFormat, body: &[u8]) -> usize {
     decoded.spans.len()
 }
 
-/// Checks that every line is within the limits and has a service and valid names, and that the same bytes give the same
-/// lines.
+/// Checks that every line is within the limits, and has a service and valid label names. Also checks that decoding the
+/// same bytes twice gives the same lines.
 fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> usize {
     let limits = LineLimits {
         line_bytes: body.len() % 300,
@@ -267,8 +268,8 @@ fn lines(format: LineFormat, body: &[u8], parameters: &[(String, String)]) -> us
     decoded.lines.len()
 }
 
-/// Checks that a connection gives the same messages however it is divided among reads, and that each message that isn't
-/// blank gives a line.
+/// Checks that the bytes of a connection give the same messages however they are divided among reads, and that each
+/// short message that isn't blank gives a line.
 fn syslog_frames(body: &[u8]) -> usize {
     let split = |piece_bytes| {
         let mut framer = Framer::default();

@@ -16,7 +16,7 @@ const STEPS: Times = Times::Range {
     step_ms: 2_000,
 };
 
-/// Plans a query in which `S` stands for a selector, and `C` for the count of its lines.
+/// Plans a query in which `S` stands for a selector of all streams, and `C` for `count_over_time(S[10s])`.
 fn plan(query: &str, times: Times) -> MetricPlan {
     let query = query
         .replace('C', "count_over_time(S[10s])")
@@ -305,7 +305,7 @@ fn memory_is_limited_and_series_are_not() {
     );
 }
 
-/// Grants this many bytes.
+/// A reservation that grants requests of up to this many bytes, and refuses larger ones.
 #[derive(Debug)]
 struct Grant(u64);
 

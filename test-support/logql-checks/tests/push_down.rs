@@ -139,7 +139,7 @@ proptest! {
     }
 }
 
-/// The store refuses a deletion whose filter is nested deeply.
+/// The store refuses a deletion whose filter is nested deeply, so a long chain of `or` must become one flat list.
 #[test]
 fn the_alternatives_of_a_deletion_are_one_list() {
     let alternatives = Vec::from_iter((0..130).map(|user| format!("user=`{user}`"))).join(" or ");

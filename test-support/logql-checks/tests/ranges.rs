@@ -27,7 +27,8 @@ fn median(values: &[f64]) -> f64 {
     (sorted[(sorted.len() - 1) / 2] + sorted[sorted.len() / 2]) / 2.0
 }
 
-/// A line has its value as metadata, and as the length of its text.
+/// Queries, each with the model of its result. Each line has its value twice: in the metadata `v`, and as the length of
+/// its text.
 const FUNCTIONS: &[(&str, Model)] = &[
     ("sum by (s) (count_over_time(S R))", |values, _| {
         values.len() as f64

@@ -1,5 +1,5 @@
 //! A bucket in memory with the XML API of GCS. For everything that a store uses, this API is the same as that of S3. A
-//! rule can refuse requests.
+//! test can set a *rule*, which is a function that sees each request and may refuse it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,7 +25,7 @@ pub struct BucketRequest<'a> {
     pub is_conditional: bool,
 }
 
-/// The status and the code of a refusal.
+/// A rule's decision: the HTTP status and the error code with which a request is refused, or `None` to allow it.
 pub type Refusal = Option<(u16, &'static str)>;
 type Rule = Box<dyn FnMut(&BucketRequest<'_>) -> Refusal + Send>;
 
@@ -35,7 +35,8 @@ struct State {
     rule: Option<Rule>,
 }
 
-/// An empty bucket that refuses nothing. Clones share its objects, and any server can [serve](Self::respond) it.
+/// A bucket, which is empty and has no rule at first. Clones share its objects, and any server can
+/// [serve](Self::respond) it.
 #[derive(Clone, Default)]
 pub struct Bucket(Arc<Mutex<State>>);
 
@@ -46,7 +47,7 @@ impl fmt::Debug for Bucket {
 }
 
 impl Bucket {
-    /// The value of `store.url`. A prefix may follow.
+    /// The value of `store.url` for this bucket. A key prefix may be appended to it.
     pub const URL: &str = "gs://vault";
     /// The content of `store.credentials_file`. `disable_oauth` keeps the client from requesting a token.
     pub const CREDENTIALS: &str =
@@ -140,7 +141,7 @@ fn range_of(header: &str, bytes: usize) -> Option<Range<usize>> {
     (!range.is_empty()).then_some(range)
 }
 
-/// Decodes `/`, `.` and `-`. The names in a store have no other characters that a client would encode.
+/// Percent-decodes `/`, `.` and `-`. The names in a store have no other characters that a client would encode.
 fn decoded(target: &str) -> String {
     target.replace("%2F", "/").replace("%2E", ".").replace("%2D", "-")
 }

@@ -131,7 +131,7 @@ impl Executor {
         self.state.lock().now
     }
 
-    /// Returns a new generator, whose seed is drawn from that of the executor.
+    /// Returns a new random number generator, whose seed is drawn from the executor's generator.
     pub(crate) fn fork_random(&self) -> SmallRng {
         let mut state = self.state.lock();
         let seed = state.random.next_u64();
