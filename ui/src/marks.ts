@@ -3,19 +3,22 @@
 import { clamp } from './clamp';
 import type { Canvas } from './paint';
 
-/** A point in time, or a time range. Its texts are foreign text. */
+/** A point in time, or a time range. Its title and its text are untrusted input. */
 export interface Mark {
   fromMs: number;
   /** The end of the range. For a point in time, it equals `fromMs`. */
   toMs: number;
-  /** A colour as a dashboard file names it, such as `red` or `rgba(0, 211, 255, 1)`. Other views have one colour for all marks. */
+  /**
+   * A colour as a dashboard file names it, such as `red` or `rgba(0, 211, 255, 1)`. Views other than
+   * dashboards use one colour for all marks.
+   */
   colour: string;
   title: string;
   text: string;
   tags: string[];
 }
 
-/** Turns the colour of a mark into one of CSS. */
+/** Converts the colour of a mark to a CSS colour. */
 export type Ink = (colour: string) => string;
 
 /** The marks within `reachMs` of a time. Those that start or end nearest to it come first. */
@@ -26,11 +29,15 @@ export function marksNear(marks: Mark[], ms: number, reachMs: number): Mark[] {
     .sort((a, b) => distance(a) - distance(b));
 }
 
-/** A point in time is a dashed line with a triangle on the axis. A range is a band with a bar on the axis. */
+/**
+ * Paints marks on a chart. A point in time is a dashed line with a triangle on the axis. A range is a band
+ * with a bar on the axis.
+ */
 export function paintMarks({ ctx, box, x }: Canvas, marks: Mark[], ink: Ink) {
   const px = devicePixelRatio;
   const bottom = box.top + box.height;
-  // Each colour is filled once. Otherwise many bands on top of each other would hide the series.
+  // All shapes of one colour are filled in a single operation. Otherwise many overlapping bands would add up
+  // and hide the series.
   const shapes = new Map<string, Record<'bands' | 'lines' | 'feet', Path2D>>();
   let count = 0;
   for (const { fromMs, toMs, colour } of marks) {

@@ -7,10 +7,10 @@ import type { Matcher } from './openapi';
 export const matchersFor = (labels: Labels): Matcher[] =>
   Object.entries(labels).map(([name, value]) => ({ name, value, isRegex: false, isEqual: true }));
 
-/** Alertmanager knows fewer escapes than JSON. */
+/** Quotes a text. `JSON.stringify` can't be used, because Alertmanager supports fewer escapes than JSON. */
 const inQuotes = (text: string) => `"${text.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"`;
 
-/** Writes matchers so that `parseMatchers` and the node read them again. */
+/** Formats matchers in the notation that `parseMatchers` and the node can parse. */
 export function matchersText(matchers: Matcher[]): string {
   const texts = matchers.map(({ name, value, isRegex, isEqual }) => {
     const operator = isEqual === false ? (isRegex ? '!~' : '!=') : isRegex ? '=~' : '=';
@@ -53,7 +53,8 @@ export function withMatcher(text: string | undefined, name: string, value: strin
   const inner = (text ?? '').trim().replace(/^\{|,?\s*\}?$/g, '');
   const added = matchersFor({ [name]: value });
   const others = inner.trim() ? parseMatchers(`{${inner}}`) : [];
-  // The node may understand more than `parseMatchers`. Dropping those matchers would select more alerts.
+  // The node may accept matchers that `parseMatchers` rejects. They are kept as text, because dropping them
+  // would select more alerts.
   if (!others) return `{${inner}, ${matchersText(added).slice(1)}`;
   return matchersText([...others.filter((other) => other.name !== name), ...added]);
 }

@@ -76,10 +76,16 @@ interface Full extends Line, Row {
   exemplars: Exemplar[];
 }
 
-/** With more points than this, a chart redraws too slowly to follow the pointer. */
+/**
+ * The maximum number of points in a chart. With more, the chart would redraw too slowly to follow the
+ * pointer.
+ */
 const MAX_POINTS = 100_000;
 
-/** A series has ended if its last value is this much older than the last step. Samples may be on their way. */
+/**
+ * A series counts as ended if its last value is at least this much older than the last step. In a shorter
+ * gap, newer samples may still be in transit.
+ */
 const ENDED_S = 60;
 
 function read(series: TracedSeries, grid: Grid): Full {

@@ -61,7 +61,7 @@ function Menu({ label, children, name = '', isCurrent }: MenuProps) {
       details.open = false;
     };
     const stop = new AbortController();
-    // Capturing sees a click before it has replaced its target.
+    // Listen in the capture phase, because another handler of the click may replace the click's target.
     for (const type of ['click', 'focusin', 'keydown'])
       document.addEventListener(type, close, { signal: stop.signal, capture: true });
     return () => stop.abort();

@@ -15,7 +15,10 @@ export interface Canvas extends Area {
   ctx: CanvasRenderingContext2D;
 }
 
-/** `undefined` stands at a time that only other series have. Unlike null, it is no gap. */
+/**
+ * The heights of a series at each time. `undefined` marks a time at which only other series have a sample.
+ * Unlike null, it doesn't break the line.
+ */
 export type Heights = (number | null | undefined)[];
 
 export type Point = [x: number, top: number, base: number];
@@ -40,7 +43,7 @@ export function runsOf(
   return runs;
 }
 
-/** A sample without a neighbour would be invisible in a line. */
+/** Returns the points that have no neighbour. A line alone would not show them. */
 export const isolated = (runs: Point[][]) => runs.filter((run) => run.length === 1).flat();
 
 export function paintDots({ ctx }: Canvas, points: Point[], size: number) {

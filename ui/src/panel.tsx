@@ -129,7 +129,7 @@ interface PanelProps {
   onPick?: (ms: number) => void;
   /** Names for values of the label `instance`, in the order of their colours. */
   instances?: [string, string][] | undefined;
-  /** Shows only the series that don't contradict these labels. */
+  /** Hides the series that have a different value for one of these labels. */
   like?: Labels;
   noLegend?: boolean;
   /** Shown below the chart once it has loaded. */

@@ -18,14 +18,17 @@ export type { Picture };
 
 /** A chart with this many series is drawn in a separate task, so that input events are handled in between. */
 const MANY_SERIES = 50;
-/** The tooltip has the marks that are this near to the cursor. */
+/** The tooltip lists the marks within this distance of the cursor. */
 const REACH_PX = 6;
 
 const NO_MARKS: Mark[] = [];
 const faint: Ink = () => variable('--faint');
 
 export interface Cursor extends Position {
-  /** The pointer's height from 0 at the bottom to 1. A keyboard has none. */
+  /**
+   * The pointer's height, from 0 at the bottom to 1 at the top. It is undefined if the keyboard controls the
+   * cursor.
+   */
   share: number | undefined;
 }
 
@@ -49,7 +52,7 @@ interface PlotProps {
   overlay?: ((area: Area, cursor: Cursor | undefined) => ComponentChildren) | undefined;
 }
 
-/** What events need between renders. */
+/** The state that event handlers need between renders. */
 interface Live {
   props: PlotProps;
   frame?: Frame;
@@ -74,7 +77,10 @@ function perPixel(props: PlotProps, { box }: Area): number {
   return (max - min) / box.width;
 }
 
-/** The first arrow key goes to the last stop. Further ones cross the chart in about 100 steps, and halt at marks. */
+/**
+ * Returns the cursor's position after an arrow key. The first key press puts the cursor on the last stop.
+ * Further presses cross the chart in about 100 steps, and halt at marks.
+ */
 function afterArrow(direction: number, props: PlotProps, area: Area, cursor: Cursor | undefined): Position {
   const { picture, span } = props;
   const { stops, isSparse } = picture;
@@ -89,7 +95,8 @@ function afterArrow(direction: number, props: PlotProps, area: Area, cursor: Cur
 /** Arrow keys move the cursor, and select a range with Shift. Enter zooms into that range, or picks the cursor's stop. */
 function handleKey(event: KeyboardEvent, live: Live, setCursor: (cursor: Cursor) => void) {
   const { props, frame, area, cursor, anchor } = live;
-  // Alt and an arrow is the browser's Back. A link on the chart has its own keys.
+  // Ignore Alt with an arrow key, which is the browser's Back, and the keys that are pressed on a link within
+  // the chart.
   if (event.altKey || event.metaKey || event.target !== event.currentTarget || !frame || !area) return;
   const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
   if (direction) {

@@ -1,4 +1,5 @@
-// The axes, the cursor's line and the selection of a chart, by uPlot. A picture paints what lies between the axes.
+// Uses uPlot to draw the axes, the cursor's line and the selection of a chart. A `Picture` paints what lies
+// between the axes.
 
 import type { ComponentChildren } from 'preact';
 import uPlot from 'uplot';
@@ -26,7 +27,10 @@ export interface Picture {
    */
   overhang?: number;
   paint?: (canvas: Canvas) => void;
-  /** `share` is the pointer's height from 0 at the bottom to 1. A keyboard has none. */
+  /**
+   * Renders the tooltip at a stop. `share` is the pointer's height, from 0 at the bottom to 1 at the top, and
+   * is undefined if the keyboard controls the cursor.
+   */
   tooltip?: (stop: number, share: number | undefined) => ComponentChildren;
   /** The exact values, which scripts can read from the element. */
   series: { name: string; times: number[]; values: unknown[] }[];
@@ -83,7 +87,8 @@ function layoutOf({ picture: { axes, xAxis, hasGrid }, span, zone, width, height
       size: Math.ceil(Math.max(0, ...ticks.map(({ label }) => widthOf(label, FONT_SIZE)))) + 10,
     };
   });
-  // Half of the last label lies beyond the axis. It is wider if it shows seconds or a unit.
+  // Half of the last label extends beyond the axis and needs room there. The label is wider if it shows
+  // seconds or a unit.
   const isWide = xAxis || (span.toMs - span.fromMs) / width < 1_000;
   const right = axes.some(({ side }) => side === 'right') ? 0 : isWide ? 28 : 16;
   const taken = ys.reduce((sum, y) => sum + (y.look.show ? y.size + (y.look.labelSize ?? 0) : 0), right);
@@ -108,7 +113,10 @@ export interface Listeners {
   onSelect: (span: Span) => void;
 }
 
-/** Shows one scene after another. It keeps its uPlot while it can, so that a refresh interrupts no drag or reading. */
+/**
+ * Draws the successive scenes of a chart. The uPlot instance is reused where possible, so that a refresh
+ * doesn't interrupt a user who is dragging or reading values.
+ */
 export class Frame {
   private plot: uPlot | undefined;
   private shown: { scene: Scene; layout: ReturnType<typeof layoutOf> } | undefined;
@@ -186,7 +194,8 @@ export class Frame {
       target.addEventListener('mouseup', listener, { once: true, signal });
       return null;
     };
-    // Charts over time share their cursor. Only one handles a zoom, or each would add a history entry.
+    // Charts over time share their cursor, so only the cursor's events are published. If a zoom were shared
+    // too, each chart would add a history entry.
     const pub = (type: string) => type === 'mousemove' || type === 'mouseleave';
     return {
       width: shown.scene.width,
@@ -224,7 +233,7 @@ function areaOf(bbox: uPlot.BBox, pixels: number, [from, to]: [number, number], 
   return {
     box: { left, top, width, height },
     x: (value) => left + ((value - from) / (to - from)) * width,
-    // A canvas drops a path with a point that is very far away.
+    // The position is clamped, because a canvas doesn't draw a path that has a point very far outside it.
     y: (position, axis = axes[0]) =>
       axis ? top + clamp((axis.max - position) / (axis.max - axis.min), -1e3, 1e3) * height : top,
   };

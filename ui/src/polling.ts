@@ -7,9 +7,9 @@ import { useRequest } from './query';
 
 /** How often the cluster status is polled while the tab is visible. */
 const POLL_MS = 2_500;
-/** After an error, a slow poll is repeated this soon. */
+/** The longest wait before a failed poll is repeated. */
 const RETRY_MS = 5_000;
-/** If a node's machine is gone, requests hang instead of failing. */
+/** The timeout of a poll. If a node's machine is gone, requests hang instead of failing. */
 const TIMEOUT_MS = 10_000;
 
 /** The latest status and the one before it, from which rates are computed. */
@@ -37,7 +37,8 @@ export function usePolled<T>(
     return fetch(either.signal).finally(() => clearTimeout(timer));
   });
   useEffect(() => {
-    // A successful login repeats the request anyway.
+    // Don't poll while a request is running or a login is needed. A successful login repeats the request
+    // anyway.
     if (response.loading || response.error?.needsLogin) return;
     const poll = () => (document.hidden && !whileHidden) || setTick((before) => before + 1);
     const timer = setInterval(poll, response.error ? Math.min(everyMs, RETRY_MS) : everyMs);

@@ -79,7 +79,7 @@ export interface RangeOptions extends RequestOptions {
   tag?: string | undefined;
 }
 
-/** The most lines in a chart. More lines can't be told apart. */
+/** The maximum number of lines in a chart. More lines couldn't be distinguished. */
 export const MAX_LINES = 100;
 
 export function requestRange(query: string, grid: Grid, options: RangeOptions): Promise<Response> {

@@ -3,7 +3,10 @@
 // To add a view, add a row here and create `views/NAME.tsx` with the view as its default export. The build fails if
 // either is missing.
 
-/** The widths of windows, for which the bar has more and more links. */
+/**
+ * The classes of window widths, in ascending order. The wider the window, the more links the navigation bar
+ * has.
+ */
 export const WIDTHS = ['narrow', 'medium', 'wide'] as const;
 export type Width = (typeof WIDTHS)[number];
 

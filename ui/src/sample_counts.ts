@@ -1,7 +1,7 @@
 // Derives the interval of a series from the numbers of its samples in consecutive windows.
 //
-// Counts work for every series. `irate` would miss one with a constant value or with native histograms, and `timestamp`
-// one that is slower than the lookback.
+// Counting works for every series. `irate` would miss a series with a constant value or with native
+// histograms, and `timestamp` would miss a series whose interval is longer than the lookback.
 
 /** The windows that have samples, oldest first. */
 export type Counts = { endS: number; samples: number }[];
@@ -13,14 +13,17 @@ interface Gap {
 }
 
 /**
- * The approximate number of gaps behind each estimate. A series whose interval has changed then yields both
- * intervals.
+ * The approximate number of gaps from which each estimate is computed. Because a series gets several
+ * estimates, a change of its interval yields both the old and the new one.
  */
 const GAPS_PER_ESTIMATE = 12;
 /** A single gap that is longer than this is more likely an outage than an interval. */
 const MAX_SINGLE_GAP_S = 300;
 const USUAL_S = [1, 2, 5, 10, 15, 20, 30, 45, 60, 120, 180, 300, 600, 900, 1_800, 3_600];
-/** Jitter moves samples between windows, so an estimate this close to a usual interval is taken for it. */
+/**
+ * Jitter moves samples between windows, so an estimate within this relative distance of a common interval is
+ * rounded to that interval.
+ */
 const TOLERANCE = 0.12;
 
 const perSample = ({ seconds, samples }: Gap) => seconds / samples;
@@ -28,7 +31,8 @@ const perSample = ({ seconds, samples }: Gap) => seconds / samples;
 /** The mean time between samples, without missed scrapes and outages. */
 function estimate(gaps: Gap[], windowS: number): number {
   const median = gaps.map(perSample).sort((a, b) => a - b)[Math.floor((gaps.length - 1) / 2)] ?? 0;
-  // Each end of a gap is only known to within a window.
+  // Each end of a gap is only known to within one window, so a regular gap may be two windows longer than
+  // expected.
   const regular = gaps.filter(
     (gap) => perSample(gap) <= 2 * median && gap.seconds <= median * gap.samples + 2 * windowS,
   );
@@ -37,12 +41,16 @@ function estimate(gaps: Gap[], windowS: number): number {
   return USUAL_S.find((usual) => Math.abs(mean / usual - 1) < TOLERANCE) ?? Math.ceil(mean);
 }
 
-/** The intervals that a series has had, in seconds. There is none if it has too few samples. */
+/**
+ * Returns the intervals that a series has had, in seconds. The list is empty if the series has too few
+ * samples.
+ */
 export function intervalsIn(counts: Counts, windowS: number): number[] {
   const gaps = counts
     .slice(1)
     .map(({ endS, samples }, at): Gap => ({ seconds: endS - (counts[at]?.endS ?? 0), samples }));
-  // A series may end anywhere in its last window, which would make it seem slower.
+  // The last window is left out, because the series may end partway through it, which would make the interval
+  // seem longer.
   if (gaps.at(-1)?.seconds === windowS) gaps.pop();
   const [first] = gaps;
   if (!first || (gaps.length === 1 && perSample(first) > MAX_SINGLE_GAP_S)) return [];

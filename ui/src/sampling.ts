@@ -1,13 +1,17 @@
-// What the intervals of a chart's own series mean for its step and for the rate intervals of its queries.
+// Derives the step of a chart, and the rate intervals of its queries, from the sample intervals of the series
+// that it shows.
 
 import { DEFAULT_SCRAPE_MS, type Sampling } from './intervals';
 import { type Selector, selectorsIn } from './selectors';
 import { seriesIntervals } from './series_intervals';
 import type { Span } from './time';
 
-/** The most selectors that are measured for one chart. */
+/** The maximum number of selectors that are measured for one chart. */
 const MAX_SELECTORS = 20;
-/** With a longer step, an instant selector would skip samples, because it looks back only this far. */
+/**
+ * The upper bound of a chart's minimum step. With a longer step, an instant selector would skip samples,
+ * because it looks back only this far.
+ */
 const MAX_LEAST_STEP_MS = 300_000;
 
 /** A PromQL query with all variables filled in. */
@@ -55,7 +59,7 @@ export async function samplingOf(queries: SampledQuery[], span: Span): Promise<S
     } catch (error) {
       isPartial = true;
       const { status, message } = error as { status?: number; message: string };
-      // The query itself reports an invalid selector.
+      // An invalid selector (status 400) needs no note here, because the chart's own query reports it.
       if (status !== 400)
         notes.add(
           `The interval of the series couldn’t be measured (${message}), so it is taken as 15s. If rates are missing, set the query’s interval or step.`,
@@ -71,7 +75,8 @@ export async function samplingOf(queries: SampledQuery[], span: Span): Promise<S
     .filter(({ usesStep }) => usesStep)
     .map(({ id, expr }) => ({ id, selectors: ratedSelectors(expr) }));
   await Promise.all(rated.flatMap(({ selectors }) => selectors).map(measure));
-  // The other selectors matter only if the step would grow, which must not hide their samples.
+  // If the step would grow, measure the other selectors too, so that the longer step doesn't skip their
+  // samples.
   if (leastStepMs() > DEFAULT_SCRAPE_MS)
     await Promise.all(queries.flatMap(({ expr }) => selectorsIn(expr)).map(measure));
 

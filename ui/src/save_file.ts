@@ -1,6 +1,9 @@
 // Lets the browser save text that the web UI has made.
 
-/** A browser may begin to read the file only after it has asked where to save it. */
+/**
+ * How long the file stays available. A browser may begin to read it only after asking the user where to save
+ * it.
+ */
 const KEEP_FILE_MS = 60_000;
 
 export function saveFile(name: string, type: string, parts: string[]) {

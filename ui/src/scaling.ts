@@ -13,7 +13,7 @@ export function byPowers(value: number, base: number, names: string[], own = 0):
   return [value / base ** power, names[own + power] ?? ''];
 }
 
-/** A unit is used for values of at least `from`, which is its size unless it is given. */
+/** A unit and its size. The unit is used for values of at least `from`, which defaults to `size`. */
 export type Size = [name: string, size: number, from?: number];
 
 /** Scales a value to one of `sizes`, which may be uneven but must ascend. Zero gets the unit of size 1. */

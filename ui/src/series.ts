@@ -33,7 +33,7 @@ export function fullName(labels: Labels): string {
   return pairs.length > 0 || !metric ? `${metric}{${pairs.join(', ')}}` : metric;
 }
 
-/** Shortens a long text in the middle, which usually says least. */
+/** Shortens a long text by cutting out its middle, which is usually the least informative part. */
 export function shortened(text: string, max: number): string {
   if (text.length <= max) return text;
   const half = Math.floor((max - 1) / 2);

@@ -1,8 +1,8 @@
 // Measures the time between the samples of the series that a selector matches.
 //
-// The samples are the only source that also covers pushed series, recording rules and targets that are gone. A few
-// series are listed for each job, and only some of those are read, so the samples that are read don't grow with the
-// number of series.
+// The interval is measured from the samples, because no other source also covers pushed series, recording
+// rules and targets that are gone. A few series are listed for each job, and only some of them are read, so
+// the cost doesn't grow with the number of series.
 
 import { type ApiResponse, type Labels, type Params, shownTenant } from './api';
 import { nodeNow } from './clock';
@@ -12,18 +12,21 @@ import { gridOf, LOCAL, requestQuery } from './query';
 import { type Counts, intervalsIn } from './sample_counts';
 import type { Span } from './time';
 
-/** The most series that one request lists. */
+/** The maximum number of series that one request lists. */
 const MAX_LISTED = 100;
-/** Each further request lists the jobs that the earlier ones have not reached. */
+/**
+ * The maximum number of requests that list series. Each request lists the jobs that the earlier ones have not
+ * reached.
+ */
 const MAX_LISTINGS = 4;
-/** The most series whose samples are counted. */
+/** The maximum number of series whose samples are counted. */
 const MAX_COUNTED = 16;
-/** A shorter range may have too few samples of a slow series. */
+/** The shortest time range that is measured. A shorter range may have too few samples of a slow series. */
 const MIN_RANGE_MS = 3_600e3;
 /** Samples are counted in at most this many windows. */
 const WINDOWS = 240;
 const MIN_WINDOW_S = 15;
-/** Charts wait for the measurement, so the node gives it up after this time. */
+/** The timeout of the measuring queries. It is short, because charts wait for the measurement. */
 const TIMEOUT = '5s';
 
 const MAX_CACHED = 1_000;
@@ -33,7 +36,10 @@ const KEPT_MS = 600_000;
  * failure may pass.
  */
 const KEPT_UNKNOWN_MS = 120_000;
-/** Ranges share a result unless their lengths or their ends differ by about this many windows. */
+/**
+ * Time ranges share a cached result unless their lengths or their ends differ by about this many windows or
+ * more.
+ */
 const TOLERANCE_WINDOWS = 40;
 
 export interface SeriesIntervals {
@@ -81,7 +87,8 @@ function chooseSeries(listed: Labels[]) {
 
 /** A query with one result for each chosen series: its number of samples in each window. */
 function countingQuery(chosen: Labels[], listed: Labels[], windowS: number): string {
-  // The matchers for absent labels keep out the series that have the same labels and more.
+  // Each selector requires the labels that its series lacks to be empty. Otherwise it would also match series
+  // that have additional labels.
   const names = [...new Set(listed.flatMap(Object.keys))];
   const terms = chosen.map((labels, at) => {
     const values = new Map(Object.entries(labels));
@@ -138,7 +145,8 @@ function remember(key: string, result: Promise<SeriesIntervals>) {
       if (foundMs.length > 0) entry.untilMs = Date.now() + KEPT_MS;
     },
     (error) => {
-      // A node that was unreachable, or a login that had expired, says nothing about the selector.
+      // Don't cache the failure if the node was unreachable or the login had expired, because the selector
+      // wasn't the cause.
       if (error.status === 0 || error.needsLogin) entry.untilMs = 0;
     },
   );
@@ -154,7 +162,8 @@ export function seriesIntervals(selector: string, span: Span): Promise<SeriesInt
   const grid = { ...steps, count: steps.count + 1 };
   const tenant = shownTenant();
   const roughly = (ms: number) => Math.round(ms / (TOLERANCE_WINDOWS * grid.step * 1e3));
-  // The key has the age of the range's end, which stays the same while a relative range moves with the clock.
+  // The key uses the age of the range's end instead of its time, because the age stays the same while a
+  // relative range moves with the clock.
   const key = JSON.stringify([tenant, selector, grid.step, roughly(toMs - fromMs), roughly(nowMs - toMs)]);
   const entry = cache.get(key);
   if (entry && Date.now() < entry.untilMs) return entry.result;

@@ -14,7 +14,10 @@ export interface Stacked {
   outline?: Heights;
 }
 
-/** Stacks each line on the previous one. At a time for which a line has no sample of its own, its last value counts. */
+/**
+ * Stacks each line on the previous one. Where a line has no sample of its own, its previous value is used for
+ * the lines above it.
+ */
 export function stack(lines: Stacked[], isPercent = false) {
   const sums = new Array<number>(lines[0]?.top.length ?? 0).fill(0);
   for (const line of lines) {

@@ -327,6 +327,7 @@ export function detailQuery(detail: Detail, matchers: string, split?: string): s
   const query = split
     ? detail.query.replace(/^(\w+)(?: by \([^)]*\) )?\(/, `$1 by (${split}) (`)
     : detail.query;
-  // A replacement string would give `$` in a label value a special meaning; a function doesn't.
+  // The replacement is a function, because in a replacement string, a `$` from a label value would have a
+  // special meaning.
   return query.replaceAll('$', () => matchers);
 }

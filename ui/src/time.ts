@@ -23,7 +23,10 @@ interface ViewDefaults {
   refresh?: string;
   zone?: Zone | undefined;
   calendar?: Calendar;
-  /** A range that ends now ends this much earlier, such as `5m`, because the newest data is incomplete. */
+  /**
+   * How much earlier a time range ends if its end is `now`, such as `5m`. The delay leaves out the newest
+   * data, which is incomplete.
+   */
   delay?: string;
 }
 
@@ -44,7 +47,8 @@ export function useTimeRange(): TimeRange {
   const defaults = useStore(viewDefaults);
   const zone = currentZone();
   const from = params.get('from') ?? defaults?.from ?? ROUTES[view].from ?? 'now-1h';
-  // The default end belongs to the default start: `from=now-1h` alone always means the last hour.
+  // The default end applies only together with the default start, so that `from=now-1h` alone always means
+  // the last hour.
   const to = params.get('to') ?? (params.has('from') ? undefined : defaults?.to) ?? 'now';
   const delayed = to === 'now' && defaults?.delay ? `now-${defaults.delay}` : to;
   const span = spanOf(from, delayed, nowMs, zone, defaults?.calendar);

@@ -20,7 +20,7 @@ import {
 import { now, setParams, useUrlState } from './url_state';
 
 const SPANS = ['15m', '1h', '6h', '1d', '7d'];
-/** Nobody can refresh a screen on a wall by hand. */
+/** The default refresh interval in kiosk mode, because nobody can refresh a screen on a wall by hand. */
 const KIOSK_REFRESH = '1m';
 const REFRESHES = ['off', '10s', '30s', '1m', '5m'];
 
@@ -40,7 +40,8 @@ function useRefresh(everyMs: number) {
 
 function TimeField() {
   const time = useTimeRange();
-  // Zooming writes UTC times into the URL, and Grafana milliseconds. Show them in the time zone of the axes.
+  // Zooming writes UTC times into the URL, and Grafana's links have milliseconds. Show both kinds in the time
+  // zone of the axes.
   const isToday = time.toMs <= nodeNow() && dayText(time.fromMs, time.zone) === dayText(nodeNow(), time.zone);
   const readable = (given: string, ms: number) =>
     !time.isInvalid && /Z$|^[\d.]+$/.test(given) ? (isToday ? clockText : timeText)(ms, time.zone) : given;

@@ -22,7 +22,7 @@ export function durationMs(text: string): number | undefined {
   return total;
 }
 
-/** `5400000` as `1h30m`. */
+/** Formats milliseconds as a duration: `5400000` becomes `1h30m`. */
 export function durationText(ms: number): string {
   let left = Math.round(ms);
   if (left < 1e3) return `${left}ms`;
@@ -49,24 +49,34 @@ export interface Calendar {
 
 const USUAL: Calendar = { weekStart: 1, fiscalMonth: 0 };
 
-/** Changes what the clocks of a zone show. `change` uses the UTC methods of its date. */
+/**
+ * Applies `change` to the wall-clock time in a zone, and returns the resulting time. `change` must use the
+ * UTC methods of its date.
+ */
 function changed(ms: number, zone: Zone, change: (date: Date) => void): number {
   const date = new Date(wallMs(ms, zone));
   change(date);
   return fromWallMs(date.getTime(), zone);
 }
 
-/** Adds months. 31 March less a month is the last day of February. */
+/**
+ * Adds months. A day that the new month lacks becomes its last day: one month before 31 March is the last day
+ * of February.
+ */
 function addMonths(date: Date, months: number) {
   const day = date.getUTCDate();
   date.setUTCMonth(date.getUTCMonth() + months);
   if (date.getUTCDate() !== day) date.setUTCDate(0);
 }
 
-/** The first millisecond of the calendar unit in which `ms` lies, or its last one. `fQ` and `fy` are fiscal. */
+/**
+ * Returns the first millisecond of the calendar unit in which `ms` lies, or the last one if `up` is set. The
+ * units `fQ` and `fy` are the fiscal quarter and year.
+ */
 function rounded(ms: number, unit: string, zone: Zone, up: boolean, calendar: Calendar): number {
   const size = UNITS[unit] ?? 0;
-  // An hour can occur twice, so its start is not looked up by the clock.
+  // When daylight saving time ends, a wall-clock hour occurs twice. So these units are rounded by arithmetic,
+  // and not through the wall-clock time.
   if ('smh'.includes(unit)) return ms - (wallMs(ms, zone) % size) + (up ? size - 1 : 0);
   const months = MONTHS[unit.slice(-1)];
   const start = changed(ms, zone, (date) => {
@@ -128,7 +138,7 @@ export function timeMs(
   const full = clock
     ? `${day}T${trimmed.padStart(trimmed.length === 4 || trimmed.length === 7 ? trimmed.length + 1 : 0, '0')}`
     : trimmed;
-  // Grafana's links may have no separators.
+  // Grafana's links may have dates and times without separators, so the separators are inserted.
   const iso = full
     .replace(' ', 'T')
     .replace(/^(\d{4})(\d\d)(\d\d)(?=T|$)/, '$1-$2-$3')

@@ -55,7 +55,7 @@ export interface Reading {
 
 export function Readout(props: { heading: string; note?: string | null | undefined; rows: Reading[] }) {
   const { heading, note, rows } = props;
-  // The row under the pointer is never among those that are left out.
+  // The row under the pointer is always kept, even beyond `MAX_ROWS`.
   const kept = rows.filter((row, at) => at < MAX_ROWS || row.isNearest);
   return (
     <>

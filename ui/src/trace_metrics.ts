@@ -24,7 +24,7 @@ export const TRACE_STEPS = 240;
 export type TraceMetrics = TempoRangeSeriesResponse | TempoInstantSeriesResponse;
 export type TracedSeries = Series & { exemplars?: Exemplar[] };
 
-/** A string may lack its end. */
+/** Matches a string or a comment. The closing quote of a string may be missing. */
 const STRING_OR_COMMENT = /"(?:[^"\\]|\\[\s\S])*"?|'(?:[^'\\]|\\[\s\S])*'?|`[^`]*`?|(?:#|\/\/).*/g;
 
 /** A query without its strings and comments. */
@@ -49,9 +49,11 @@ interface Range {
   step?: number;
 }
 
-/** The URL of a query, from the parameters of PromQL's route of the same name. */
+/**
+ * Returns the URL of a TraceQL metrics query. `params` are those that PromQL's route of the same name takes.
+ */
 export function traceMetricsUrl(path: string, params: Record<string, unknown> & Range): string {
-  // Tempo's API refuses a range without a length.
+  // Tempo's API refuses an empty time range, so the range is made at least one step long.
   const start = Math.min(params.start, params.end - (params.step ?? 0));
   const given = Object.entries({ ...params, start }).flatMap(([name, value]) =>
     value === undefined ? [] : [[name === 'query' ? 'q' : name, String(value)]],
@@ -69,7 +71,10 @@ const sampleOf = (ms: number, value: number | string): Sample => [
     .replace('inity', ''),
 ];
 
-/** `endMs` is the time of an instant query, whose response has none. */
+/**
+ * Converts the series of a response to the shape of PromQL's. `endMs` is the time of an instant query, whose
+ * response has no timestamps.
+ */
 export function traceSeriesOf({ series }: TraceMetrics, endMs = 0): TracedSeries[] {
   return series.map((one) => {
     const metric = labelsOf(one.labels);
@@ -91,7 +96,10 @@ export function traceSeriesOf({ series }: TraceMetrics, endMs = 0): TracedSeries
   });
 }
 
-/** The bounds of a histogram's buckets, which double. They include the empty buckets, which have no series. */
+/**
+ * Returns the bounds of a histogram's buckets, each twice the previous one. The bounds of empty buckets are
+ * included, although those have no series.
+ */
 export function bucketBoundsOf(all: Labels[]): number[] {
   const given = all.map((labels) => Number(labels[BUCKET]));
   if (given.length === 0 || !given.every((bound) => bound > 0 && Number.isFinite(bound))) return [];

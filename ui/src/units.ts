@@ -67,7 +67,10 @@ function shown(value: number, unit: Unit, precision: number): string {
   }
 }
 
-/** A rate per second, minute, hour or day: the first in which it is at least 1. */
+/**
+ * Formats a rate per second, minute, hour or day. It uses the first of these units in which the rate is at
+ * least 1.
+ */
 export function rateText(perSecond: number): string {
   const units = [
     ['s', 1],
@@ -93,7 +96,10 @@ export function tickTexts(ticks: number[], unit: Unit): string[] {
   return ticks.map(exactValue);
 }
 
-/** Histograms of seconds. The latency of spans has Tempo's name, which lacks the unit. */
+/**
+ * Matches the names of histograms whose unit is seconds. The latency of spans is listed separately, because
+ * Tempo's name for it lacks the unit.
+ */
 const IN_SECONDS = /_seconds|traces_spanmetrics_latency/;
 
 /** The unit of what a TraceQL metrics query aggregates. As in Tempo, some functions leave some durations in nanoseconds. */
@@ -130,7 +136,7 @@ export function boundUnitOf(expression: string): Unit {
   return /_bytes/.test(expression) ? 'bytes' : 'plain';
 }
 
-/** With a thousands separator that can't be taken for a decimal point. */
+/** Formats a count, with a thousands separator that can't be mistaken for a decimal point. */
 export function count(value: number): string {
   return String(Math.round(value)).replace(/\B(?=(\d{3})+$)/g, ' ');
 }

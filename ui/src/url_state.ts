@@ -65,7 +65,10 @@ export const now = new Store(nodeNow());
 /** What the view shows, such as the name of a dashboard. While it is set, it replaces the view's name in the tab's title. */
 export const viewTitle = new Store<string | undefined>(undefined);
 
-/** In other views, `search` only filters what is already loaded. */
+/**
+ * Returns the parameters that define a view's query. `search` is one of them only in the Logs view, because
+ * in other views it filters what is already loaded.
+ */
 const queryParams = (view: View) => (view === 'logs' ? ['query', 'search', 'live'] : ['q']);
 
 const queryKey = ({ view, params }: UrlState) =>

@@ -43,7 +43,7 @@ function dotsOf(rows: Row[]): Dot[] {
   const apart = differing(rows.map(({ labels }) => labels)).filter(
     (label) => !LOCATION_LABELS.includes(label),
   );
-  // A single host differs from no other, but still has a name.
+  // A single series has no labels that distinguish it from others, so it is named by its `instance`.
   const by = apart.length === 0 && rows.length === 1 ? ['instance'] : apart;
   const dots = rows.map(({ labels, last: value, endedMs }): Dot => {
     const hasEnded = endedMs !== undefined;

@@ -1,6 +1,6 @@
 // Time zones, by the browser's own data.
 
-/** `local` for the browser's, `UTC`, or a name such as `Asia/Tokyo`. */
+/** A time zone: `local` for the browser's zone, `UTC`, or a name such as `Asia/Tokyo`. */
 export type Zone = string;
 
 const DAY_MS = 86_400e3;

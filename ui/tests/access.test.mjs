@@ -12,7 +12,7 @@ const { cluster, browser } = await startSession(1, {
 });
 
 before(async () => {
-  // Charts end at a whole step, so a sample of this very moment might not be shown yet.
+  // The sample is a minute old, because charts end at a whole step and might not show a newer sample yet.
   cluster.write(`kept 1 ${Date.now() - 60e3}\n`);
 });
 

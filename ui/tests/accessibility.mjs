@@ -26,7 +26,10 @@ async function violations(runOnly) {
   );
 }
 
-/** Scripts learn of a new theme in the next frame, and what they change is drawn in the one after it. */
+/**
+ * Waits for two frames. Scripts notice a new theme in the next frame, and their changes are drawn in the
+ * frame after that.
+ */
 const twoFrames = () => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
 
 export async function assertAccessible(page, name) {
@@ -35,7 +38,8 @@ export async function assertAccessible(page, name) {
   for (const width of WIDTHS) {
     await page.setViewportSize({ width, height: 900 });
     await settled(page);
-    // The first wait ends by scrolling to the top, where a dashboard's panels then load for the new width.
+    // Wait again, because the first wait ends by scrolling to the top, where a dashboard's panels then load
+    // for the new width.
     await settled(page);
     const sideways = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
     for (const [colorScheme, rules] of Object.entries(RULES)) {

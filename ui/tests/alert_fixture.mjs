@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { serve, until } from './cluster.mjs';
 import { hosts } from './data.mjs';
 
-// The rules look far back, so that they hold on a slow machine too.
+// The rules use long ranges, so that their conditions stay true on a slow machine too.
 const RULES = `
 groups:
   - name: hosts

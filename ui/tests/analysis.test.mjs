@@ -221,7 +221,7 @@ test('a subject without a clear change is said to be unsure, once, and one with 
 });
 
 test('an alert is diagnosed by its labels, and its link outlasts it', async () => {
-  // The rule looks far back, so that it holds on a slow machine too.
+  // The rule uses a long range, so that its condition stays true on a slow machine too.
   applyRule('rush', '- {alert: Rush, expr: "last_over_time(orders[1h]) > 200"}');
   await until('the alert', async () => {
     const { data } = await cluster.json('/api/v1/alert_summary?search=Rush');

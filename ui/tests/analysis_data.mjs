@@ -2,10 +2,16 @@
 
 import { HTML } from './data.mjs';
 
-/** The shop of the incident. Its name would end a string of PromQL or YAML, start a comment, or be expanded. */
+/**
+ * The shop that has the incident. Unless it is escaped, its name would end a string in PromQL or YAML, start
+ * a comment, or be expanded as a variable.
+ */
 export const ODD_SHOP = `$1 it's "#1" \\ ${HTML}`;
 export const INCIDENT_MS = 20 * 60e3;
-/** A diagnosis looks this far beyond its time. Series that ended there would be diagnosed as gone while the tests run. */
+/**
+ * A diagnosis looks this far beyond its time. A series that ended within this period would be diagnosed as
+ * gone while the tests run.
+ */
 const AHEAD_S = 30 * 60;
 
 /** Deterministic noise from -1 to 1. */
@@ -44,7 +50,10 @@ export function workers(endMs) {
   });
 }
 
-/** Eight hosts of which `web-3` gets busy, while a version is deployed, and errors, latency and memory rise. */
+/**
+ * Eight hosts. In the incident, `web-3` gets busy, a version is deployed, and errors, latency and memory
+ * rise.
+ */
 export function incident(endMs) {
   const totals = new Map();
   return written(endMs, countdown(150 * 60, -AHEAD_S, 30), (put, { age, isIncident }) => {
@@ -71,7 +80,10 @@ export function incident(endMs) {
   });
 }
 
-/** JSON lines of two hours. In the incident the bank logs a cause, its caller an echo, and an old line comes more often. */
+/**
+ * Two hours of JSON lines. In the incident, the bank logs the cause, its caller logs the resulting errors,
+ * and an existing line becomes more frequent.
+ */
 export function incidentLines(endMs) {
   const lines = [];
   for (let at = 0; at < 720; at++) {

@@ -54,8 +54,8 @@ export async function goToView(page, title) {
 const DIST = new URL('../dist/', import.meta.url);
 
 /**
- * With QUORATE_UI=dist, files come from ui/dist instead of the binary, but with the binary's headers. A change of the
- * web UI can then be tested without building the binary again.
+ * With QUORATE_UI=dist, files come from ui/dist instead of the binary, but with the binary's headers. A
+ * change of the web UI can then be tested without rebuilding the binary.
  */
 async function fromDist(context) {
   if (process.env.QUORATE_UI !== 'dist') return;
@@ -67,8 +67,8 @@ async function fromDist(context) {
     async (route) => {
       const name = new URL(route.request().url()).pathname.slice(1);
       let answer = await route.fetch();
-      // The binary may be too old to have this chunk or view. Another file of the same kind has the same
-      // headers.
+      // The binary may be too old to have this chunk or view. The headers are then taken from another file of
+      // the same kind.
       if (answer.status() === 404)
         answer = await route.fetch({
           url: new URL(name.endsWith('.js') ? '/app.js' : '/explore', answer.url()).href,
@@ -102,7 +102,8 @@ export async function open(browser, { width = 1_024, height = 900, scheme = 'lig
 export async function settled(page) {
   await page.evaluate(async (timeoutMs) => {
     const deadline = performance.now() + timeoutMs;
-    // The page must be calm for two frames in a row, because a new width is known only after the first.
+    // Nothing may be loading for two frames in a row, because a new width is known only after the first
+    // frame.
     for (let calm = 0; calm < 2;) {
       await new Promise(requestAnimationFrame);
       const waiting = document.querySelector('#page:empty, main:empty, .placeholder, .loading');
@@ -117,7 +118,8 @@ export async function settled(page) {
 /** Replaces the text of a code editor. */
 export async function typeOver(editor, text) {
   await editor.press('Control+a');
-  // If Chromium replaces coloured text itself, it tries to add an inline style, and logs that the policy forbids it.
+  // Delete the text first. If Chromium replaces coloured text itself, it tries to add an inline style, and
+  // logs that the content security policy forbids it.
   await editor.press('Delete');
   await editor.page().keyboard.insertText(text);
 }

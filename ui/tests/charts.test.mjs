@@ -93,7 +93,8 @@ test('charts that are refreshed or replaced leave no canvas and no listener behi
         await settled(page);
       }
     }
-    // A dropped canvas sometimes outlasts one collection of garbage. A leaked one outlasts all.
+    // A discarded canvas sometimes survives one garbage collection, so the count is polled. A leaked canvas
+    // survives every collection.
     const shown = `Array(${await page.locator('canvas').count()})`;
     await until('freeing the replaced canvases', async () => (await countOf('HTMLCanvasElement')) === shown);
     await devtools.send('HeapProfiler.collectGarbage');

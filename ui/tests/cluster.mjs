@@ -33,7 +33,7 @@ export async function until(what, look) {
   throw new Error(`${what} took more than ${TIMEOUT_MS / 1e3} s${last}`);
 }
 
-/** Addresses that stay free if nothing else listens at `host`. */
+/** Returns `count` free addresses on `host`. They stay free as long as nothing else listens on that host. */
 export async function freeAddresses(host, count) {
   const servers = Array.from({ length: count }, () => createServer());
   for (const server of servers) await new Promise((resolve) => server.listen(0, host, resolve));
@@ -50,7 +50,10 @@ export async function serve(handler) {
 }
 
 export class Cluster {
-  /** Settings are environment variables. `prepare` gets the empty directory. */
+  /**
+   * Starts a cluster. `settings` are environment variables. `prepare` is called with the cluster's empty
+   * directory before the start.
+   */
   static async start(nodes, settings = {}, prepare = () => {}) {
     if (!existsSync(QUORATE)) throw new Error(`${QUORATE} is missing; build it with \`make build\``);
     const dir = await mkdtemp(join(tmpdir(), 'quorate-ui-'));

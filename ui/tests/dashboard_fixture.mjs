@@ -54,7 +54,10 @@ export async function scrapeExporter(cluster) {
   return exporter;
 }
 
-/** Records the parameters of the queries that a page sends, but for those that measure the intervals of series. */
+/**
+ * Records the parameters of the queries that a page sends, except for the queries that measure the intervals
+ * of series.
+ */
 export function recordQueries(page) {
   const queries = [];
   page.on('request', (request) => {

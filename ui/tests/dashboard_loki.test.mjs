@@ -145,7 +145,7 @@ test('a dashboard for Loki shows lines, tables and samples for its variables', a
   assert.equal(await page.locator('.line-details').count(), 1);
   await assertAccessible(page, 'dashboard-logs');
 
-  // The dot of this value must not match the other pod.
+  // The dot in this value must be escaped, or it would match the other pod too.
   await show(dashboard, '&var-pod=shop.1');
   assert.equal((await texts('Newest')).length, 3);
   const link = new URL(

@@ -25,7 +25,7 @@ const port = await serve(async (request, response) => {
 });
 const HOOK = `http://127.0.0.1:${port}`;
 
-/** The browser's questions, and whether the user agrees to them. */
+/** The messages of the browser's confirmation dialogs, and whether the test accepts them. */
 const asked = [];
 let agrees = true;
 page.on('dialog', (dialog) => {
@@ -47,7 +47,7 @@ const editorText = async () => (await editor.locator('.cm-line').allTextContents
 const stored = async (path) => parse(await (await fetch(cluster.url() + path)).text());
 const storedConfig = async () => parse((await stored(CONFIG)).alertmanager_config);
 
-/** Another editor's change. */
+/** Makes a change as another user would. */
 async function post(path, body) {
   const url = cluster.url() + path;
   const headers = path === CONFIG ? { 'If-Match': (await fetch(url)).headers.get('ETag') } : {};
@@ -116,7 +116,7 @@ test('a new user gets a rule, a receiver and a notification, with only the brows
   await field('Name', dialog).fill('ops');
   await field('URL', dialog).fill(`${HOOK}/ops`);
   await submit('Add');
-  // The test doesn't wait for the default group_wait, nor below for the default interval.
+  // Shorten `group_wait` here, and the interval below, so that the test doesn't wait for their defaults.
   await button('Edit the root route').click();
   assert.equal(await field('Group wait').inputValue(), '10s');
   await field('Group wait').fill('1s');
@@ -360,7 +360,7 @@ test('forms write receivers, routes and schedules, and keep secrets, other keys 
 });
 
 test('the exports pass amtool and Quorate’s own check', async () => {
-  // Debian's amtool is older than `msteamsv2_configs`.
+  // Remove this integration, because Debian's amtool is too old to know `msteamsv2_configs`.
   await button(`Edit the receiver ${HOSTILE}`).click();
   await button('Remove integration 5').press('Enter');
   await submit('Apply');

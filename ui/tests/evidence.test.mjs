@@ -1,4 +1,4 @@
-// The ways between alerts, lines and runbooks, against a real node.
+// The links between alerts, lines and runbooks, against a real node.
 
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// A load balancer that serves a cluster below a path prefix, as a company would before its people sign in.
+// A load balancer that serves a cluster below a path prefix, as in a company whose users sign in through it.
 
 import { readFileSync } from 'node:fs';
 import { request as send } from 'node:http';
@@ -7,7 +7,10 @@ import { serve } from './cluster.mjs';
 
 const PREFIX = '/monitoring';
 
-/** With QUORATE_UI=dist, the file of ui/dist that replaces the binary's. */
+/**
+ * With QUORATE_UI=dist, returns the file from ui/dist that is served instead of the binary's. Returns false
+ * otherwise.
+ */
 function fromDist(url) {
   const name = url.slice(PREFIX.length + 1);
   const isReplaced = process.env.QUORATE_UI === 'dist' && /^\w+\.(js|css)$/.test(name);
@@ -34,11 +37,12 @@ export async function startFront() {
     passed.on('error', () => (response.headersSent ? response.destroy() : response.writeHead(502).end()));
     request.pipe(passed);
   });
-  // Providers listen at 127.0.0.1. For a browser that is another site, so its rules for cookies apply.
+  // The URL uses `localhost`, while providers listen at 127.0.0.1. A browser treats the two as different
+  // sites, so its cross-site rules for cookies apply.
   return Object.assign(front, { url: `http://localhost:${port}${PREFIX}` });
 }
 
-/** Opens a page whose files come through the load balancer, with QUORATE_UI=dist too. */
+/** Opens a page whose files come through the load balancer, even with QUORATE_UI=dist. */
 export async function openAtFront(browser, options) {
   const tab = await open(browser, options);
   await tab.context.unrouteAll();

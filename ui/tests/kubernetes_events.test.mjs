@@ -29,7 +29,8 @@ const every = (seconds, count) => Array.from({ length: count }, (_, at) => [at *
 const at = (second) => [[second, 1]];
 const WEB = { container: 'web', node: 'a' };
 const CRASH = 'Back-off restarting failed container web in pod';
-// After its burst, the kubelet sends one event in five minutes, and another reason can take that turn.
+// After its initial burst, the kubelet sends only one event in five minutes, and that event may have another
+// reason.
 event('Pod crash', 'Warning', 'BackOff', CRASH, [...every(13, 25), [612, 48], [1_212, 94]], WEB);
 event('Pod twice', 'Warning', 'BackOff', CRASH, every(13, 2), WEB);
 event('Pod image', 'Normal', 'BackOff', 'Back-off pulling image "shop:2"', every(13, 12), WEB);

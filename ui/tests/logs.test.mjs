@@ -138,7 +138,7 @@ test('the editor completes labels and values, and marks an error at its place', 
   await page.getByRole('option', { name: 'db-1' }).click();
   await page.keyboard.press('End');
   await page.keyboard.type(' |= "é" oops');
-  // A half-typed query has other errors.
+  // Wait for the error at `oops`, because the query had other errors while it was half typed.
   await page.locator('.cm-lintRange-error', { hasText: /^oops$/ }).waitFor();
   await click(button('Run'));
   assert.equal(param('query'), '{host="db-1"} |= "é" oops');

@@ -73,7 +73,10 @@ function brokenNames(terms) {
   return terms.filter(isBroken).map(({ textContent }) => textContent);
 }
 
-/** The value has its exact text, its line breaks, and the width of the details apart from their padding. */
+/**
+ * Asserts that the value has its exact text with its line breaks, and is as wide as the details without their
+ * padding.
+ */
 async function assertFullWidth(name, text, details) {
   const value = named(name).locator('pre');
   assert.equal(await value.innerText(), text);
@@ -90,7 +93,10 @@ async function assertFullWidth(name, text, details) {
   }
 }
 
-/** The value begins shortened, stays lower than the window, and the keyboard reaches its end. */
+/**
+ * Asserts that a huge value is shortened at first, stays less high than the window when it is expanded, and
+ * can be scrolled to its end by keyboard.
+ */
 async function assertHugeIsUsable(name) {
   const value = named(name).locator('pre');
   for (const width of [390, 1_440]) {

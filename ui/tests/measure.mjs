@@ -35,7 +35,7 @@ function report(what, value, bound, unit = 'ms') {
   );
 }
 
-// `npm run measure -- logs [URL]` measures only the Logs view: at that address, or with lines of its own.
+// `npm run measure -- logs [URL]` measures only the Logs view, either at that URL or with generated lines.
 if (process.argv[2] === 'logs') {
   await measureLogs(process.argv[3], { report, drawn, median });
   process.exit(missed > 0 ? 1 : 0);
@@ -130,8 +130,8 @@ async function watching(browser, cluster) {
     await sleep(WATCH_MS);
     return (((await used()) - before) / (WATCH_MS / 1e3)) * 100;
   };
-  // After a query, a node checks its freshness with the leaders more often for a while. Wait for that to end, so that
-  // it counts as a cost of the web UI.
+  // After a query, a node checks its freshness with the leaders more often for a while. Wait for that to end
+  // before measuring the idle load, so that those checks count as a cost of the web UI.
   await sleep(10_000);
   const idle = await percent();
   const { page } = await open(browser, { height: 1_200 });
@@ -159,7 +159,7 @@ let cluster = await start();
 const browser = await launch();
 try {
   await storm(browser, cluster);
-  // The alerts would keep the nodes busy during the other measurements.
+  // Restart the cluster, because the alerts would keep the nodes busy during the other measurements.
   await cluster.stop();
   cluster = await start();
   const endMs = Date.now();

@@ -1,9 +1,12 @@
-// Counts how many queries of Loki's dashboards (*.json) and rule files (*.yaml, *.yml) in a folder run, and names the others:
-// node tests/measure_loki.mjs FOLDER [LOKI_URL]
-// With the URL of a real Loki, a query that it refuses too is counted apart.
+// Counts how many queries run from the Loki dashboards (*.json) and rule files (*.yaml, *.yml) in a folder,
+// and lists the queries that fail:
 //
-// The queries of dashboards are made by the code of the web UI, with the default variables. The node has no lines, so this
-// shows that a query is accepted and evaluated, and not that its result is right.
+// node tests/measure_loki.mjs FOLDER [LOKI_URL]
+//
+// With the URL of a real Loki, queries that Loki refuses too are counted separately.
+//
+// The queries of dashboards are made by the code of the web UI, with the default variables. The node has no
+// lines, so this shows that a query is accepted and evaluated, and not that its result is right.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -53,7 +56,8 @@ async function dashboardQueries(source) {
   const { dashboard, sections } = modelOf(source);
   const sources = sourcesOf(dashboard);
   const found = [];
-  // Without lines, a variable would have no value to fill in.
+  // The node has no lines, so each variable gets an example value. Otherwise it would have no value to fill
+  // in.
   const lookUp = async (query, _, isLoki) => {
     if (isLoki && query) found.push(attempt('a variable', () => variableRequest(query)));
     return ['example'];

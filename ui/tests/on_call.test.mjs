@@ -12,7 +12,7 @@ import { serve, until } from './cluster.mjs';
 import { startSession } from './session.mjs';
 
 const [HOUR_MS, DAY_MS] = [3_600e3, 86_400e3];
-/** A link names this many hosts by their group, and not one by one. */
+/** With this many hosts, a link names the group of alerts instead of each alert. */
 const MANY_HOSTS = Array.from({ length: 25 }, (_, at) => `h${at + 10}`);
 const PHONE = { width: 390, height: 700 };
 
@@ -202,7 +202,7 @@ test("a tenant's link to many alerts acknowledges only those that were counted",
   assert.match(notification.acknowledgeURL, /\/tenants\/team-a\/acknowledge\?receiver=/);
   await follow(notification);
   await page.getByText('and 5 more').waitFor();
-  // Another alert fires while the press is on its way.
+  // Another alert fires while the request to acknowledge is in flight.
   await page.route(
     '**/alerts/acknowledge',
     async (route) => {

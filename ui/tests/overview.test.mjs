@@ -35,7 +35,7 @@ const hostNames = async (shown) => (await shown.locator('td:first-child').allInn
 const SILENT_FIRST = /^web-2\s+silent for 2\d minutes\nweb-3\s+silent for 3 hours\nweb-1$/;
 
 test('targets that are down and silent hosts need attention', async () => {
-  // The list's code and its query come late, and the view has to say meanwhile that it is still loading.
+  // Delay the list's code and its query. In the meantime, the view must say that it is still loading.
   const isLate = ({ pathname, search }) => pathname.endsWith('/more.js') || search.includes('topk');
   await page.route(isLate, (route) => setTimeout(() => route.fallback(), 500));
   await visit('');

@@ -12,7 +12,7 @@ import { startSession } from './session.mjs';
 
 /** Nothing else listens at this address of loopback. */
 const HOST = '127.0.0.19';
-/** The browser finds it at `HOST`. */
+/** The browser resolves this name to `HOST`. */
 const NAME = 'monitoring.test';
 
 const [address, nobody] = await freeAddresses(HOST, 2);

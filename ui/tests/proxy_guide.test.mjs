@@ -46,7 +46,7 @@ function proxy(cluster, blocks) {
 
 const [forPeople, forSenders, forJaeger, withTls] = await freeAddresses(HOST, 4);
 const cluster = await Cluster.start(3, SETTINGS);
-// The guide says how a cluster without TLS differs.
+// Adapt the block to a cluster without TLS, as the guide describes.
 const plain = location.replace('https://', 'http://').replace(/^ *proxy_ssl.*$/gm, '');
 const servers = [
   `server { listen ${forPeople}; ${plain} }`,

@@ -65,7 +65,10 @@ const cookie = async ({ context }, start) =>
 const callerOf = ({ page }) => ask(page, 'api/v1/status/caller');
 const openMenu = ({ page }) => page.locator('.account summary').click();
 
-/** Changes one character in the middle, where all its bits count. */
+/**
+ * Changes one character in the middle of a text. There, unlike at the end of Base64, every bit is
+ * significant.
+ */
 function withOneChange(text) {
   const at = text.length >> 1;
   return `${text.slice(0, at)}${text[at] === 'a' ? 'b' : 'a'}${text.slice(at + 1)}`;
@@ -149,7 +152,7 @@ test("a tenant's link to acknowledge survives the sign-in, and groups give roles
   const { scopes, tenants, hasSession } = (await callerOf(ann)).data;
   assert.deepEqual([scopes.sort(), tenants, hasSession], [['read@team-a', 'rules@team-a'], ['team-a'], true]);
   assert.equal((await ask(page, 'api/v1/access/sessions')).status, 403);
-  // The link of another tenant must not claim that its alerts have resolved.
+  // A link to another tenant must ask for another login, instead of claiming that the alerts have resolved.
   await page.goto(`${front.url}/acknowledge?filter=alertname%3D%22Other%22`);
   await page.getByRole('alert').getByRole('button', { name: 'Switch login' }).waitFor();
 });

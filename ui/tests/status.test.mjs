@@ -59,7 +59,10 @@ async function unfold(hasText) {
   await settled(page);
 }
 
-/** Multiplies the items in the node's response, because really loading and evaluating so many would take minutes. */
+/**
+ * Multiplies the items in the node's response, because really loading and evaluating that number of items
+ * would take minutes.
+ */
 async function withMultiplied(path, multiply, check) {
   const { data } = await cluster.json(`/api/v1/${path}`);
   const isPath = ({ pathname }) => pathname === `/api/v1/${path}`;

@@ -26,7 +26,7 @@ const VIEWS = {
 const { cluster, browser, page, errors, origins, visit } = await startSession(3, {
   QUORATE_OWN_METRICS_INTERVAL: '2s',
 });
-/** The newest sample of all. */
+/** The time of the newest sample. */
 let endMs;
 
 before(async () => {

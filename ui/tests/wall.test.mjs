@@ -170,7 +170,7 @@ test('refreshes leave nothing behind', async () => {
     last.jsEventListeners < first.jsEventListeners + 10,
     `${first.jsEventListeners} and ${last.jsEventListeners} listeners`,
   );
-  // The engine keeps compiling for a while.
+  // Some growth is allowed, because the JavaScript engine keeps compiling for a while.
   assert.ok(last.usedSize < first.usedSize + (3 << 20), `${first.usedSize} and ${last.usedSize} bytes`);
   console.log(
     `The heap had ${first.usedSize >> 10} KiB, and ${last.usedSize >> 10} KiB ${refreshes} refreshes later.`,
@@ -181,7 +181,7 @@ test('a panel shows the age of its values while the node is slow', async () => {
   const panels = [panel(1, 'stat', 'Clock', [0, 0, 8, 6], instant('time()'))];
   const { arrival, passOne, release } = await holdRequests(page, 'time()');
   await page.goto(`${await store(cluster, { uid: 'clock', title: 'Clock', panels })}&refresh=1s`);
-  /** The panel's value is the time of its query, so it tells the true age. */
+  /** The panel's value is the time of its query, so it reveals the true age of the data. */
   const shown = () =>
     page.evaluate(() => ({
       ageS: Number(/(\d+)s old/.exec(document.querySelector('.dash-overdue')?.textContent)?.[1]),
@@ -196,7 +196,8 @@ test('a panel shows the age of its values while the node is slow', async () => {
   await passOne();
   await olderThan(3);
   await passOne();
-  // The next response comes after another refresh too, so the panel never catches up, although its values get younger.
+  // The next response is also held until after another refresh. So the panel never catches up, although its
+  // values get newer.
   await arrival();
   const before = await olderThan((await shown()).ageS + 1);
   await passOne();

@@ -7,7 +7,7 @@ import { MAX_URL_LENGTH, matrixOf, type Point, pointsOf, type RangeOptions } fro
 import type { Span } from '../time_text';
 import { inOrder, type Line, linesOf, nsOf, type Order, type Stream } from './lines';
 
-/** The most lines that the node returns at once. */
+/** The maximum number of lines that the node returns in one response. */
 export const MAX_PAGE_LINES = 10_000;
 
 /** A time range that excludes its end. */
@@ -18,7 +18,10 @@ export interface ExactSpan {
 
 type Params = Record<string, string | number | undefined>;
 
-/** Formats a time for the API, which would read a number of up to 10 digits as seconds. Such times are sent as 0. */
+/**
+ * Formats a time in nanoseconds for the API. The API would read a number of up to 10 digits as seconds, so
+ * such a small time is sent as 0.
+ */
 const timeParam = (ns: bigint) => (ns < 10_000_000_000n ? '0' : String(ns));
 
 function rangeOf(span: Span | ExactSpan): Params {
@@ -26,7 +29,10 @@ function rangeOf(span: Span | ExactSpan): Params {
   return { start: timeParam(start), end: timeParam(end) };
 }
 
-/** Requests a path below `/loki/api/v1`. Servers and proxies limit the length of URLs, so long ones become forms. */
+/**
+ * Requests a path below `/loki/api/v1`. Servers and proxies limit the length of URLs, so long parameters are
+ * sent as a POST form.
+ */
 export function requestLoki(path: string, params: Params, options: RequestOptions = {}): Promise<Response> {
   const form = new URLSearchParams();
   for (const [name, value] of Object.entries(params)) if (value !== undefined) form.set(name, String(value));
@@ -106,7 +112,9 @@ async function names(path: string, span: Span, query: string | undefined, option
   return { names: data ?? [], warnings };
 }
 
-/** The names of the labels of streams. Without a selector, all streams count. */
+/**
+ * Returns the label names of the streams that match `selector`, or of all streams if there is no selector.
+ */
 export const getLabels = (span: Span, selector?: string, options: RequestOptions = {}): Promise<Names> =>
   names('labels', span, selector || undefined, options);
 
@@ -126,8 +134,8 @@ export interface Arrived {
 }
 
 /**
- * The newest lines since a time, or the lines that have arrived after a position. A browser can't send a credential or
- * a tenant with a WebSocket, so `tail` would not do.
+ * Returns the newest lines since a time, or the lines that have arrived after a position. Loki's `tail` route
+ * is not used, because a browser can't send a credential or a tenant with a WebSocket.
  */
 export async function followLines(
   query: string,

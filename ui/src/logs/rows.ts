@@ -4,7 +4,7 @@ export class Rows<Item extends object> {
   private items: Item[] = [];
   private measured = new WeakMap<Item, number>();
   private heights = new Float64Array(0);
-  /** The top of each row, and the end of the last. */
+  /** The top of each row, followed by the bottom of the last row. */
   private tops = new Float64Array(1);
 
   constructor(private readonly estimatePx: number) {}
@@ -29,7 +29,7 @@ export class Rows<Item extends object> {
     let isChanged = false;
     for (const [offset, height] of heights.entries()) {
       const item = this.items[first + offset];
-      // A hidden list has no heights.
+      // The rows of a hidden list measure 0, so that height is ignored.
       if (!item || height === 0 || Math.abs(height - (this.heights[first + offset] ?? 0)) < 0.5) continue;
       this.measured.set(item, height);
       this.heights[first + offset] = height;

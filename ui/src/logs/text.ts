@@ -14,7 +14,10 @@ export interface Piece {
 // biome-ignore lint/suspicious/noControlCharactersInRegex: a terminal's colours start with this character
 const COLOUR = /\x1b\[([\d;:]*)m|\x1b\[0?K/g;
 
-/** A joiner is harmless between the letters of other scripts and within emoji, which need it. */
+/**
+ * Matches invisible characters and control characters. A zero-width joiner or non-joiner doesn't match after
+ * a non-Latin character, because other scripts and emoji need it.
+ */
 const HIDDEN =
   /(?![\t\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\u115f\u1160\u3164\uffa0]|(?<![^\0-\u024f])[\u200c\u200d]/gu;
 
@@ -28,7 +31,10 @@ export const visible = (text: string) => text.replace(HIDDEN, (found) => `‹${n
 
 type Style = Pick<Piece, 'colour' | 'isBold'>;
 
-/** Backgrounds, blinking and concealed text are ignored, because they could hide something. */
+/**
+ * Applies the parameters of an ANSI escape sequence to a style. Backgrounds, blinking and concealed text are
+ * ignored, because they could hide something.
+ */
 function styled(before: Style, parameters: string): Style {
   let style = before;
   const codes = parameters.split(';').map((code) => Number(code.split(':')[0]));
@@ -101,7 +107,7 @@ export function isJson(text: string): boolean {
   }
 }
 
-/** Deeper values are indented no further. */
+/** The maximum depth of indentation. Values that are nested more deeply get no further indentation. */
 const MAX_INDENTS = 16;
 
 /** Indents JSON, and returns any other text as it is. `JSON.stringify` would round numbers and drop repeated keys. */

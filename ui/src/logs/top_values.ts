@@ -3,7 +3,10 @@
 import { fieldsOf, type Source } from './fields';
 import type { Line } from './lines';
 
-/** Only the first lines are read, up to this many or to this many characters. */
+/**
+ * Fields are counted in the first lines only. These constants limit the number of those lines, and their
+ * total length in characters.
+ */
 export const MAX_SAMPLED_LINES = 1_000;
 const MAX_SAMPLED_LENGTH = 1 << 20;
 
@@ -12,7 +15,7 @@ export interface FieldValues {
   source: Source;
   /** The number of lines that have the field. */
   lines: number;
-  /** The most frequent comes first. */
+  /** Each value with its number of lines, the most frequent value first. */
   values: [value: string, lines: number][];
 }
 

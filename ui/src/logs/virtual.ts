@@ -14,7 +14,10 @@ interface Anchor<Item> {
   offsetPx: number;
 }
 
-/** `box` scrolls, and the children of `drawn` are the rows from `first` to before `end`. */
+/**
+ * Tracks which rows of a list must be drawn. Attach the returned ref `box` to the element that scrolls, and
+ * `drawn` to the parent of the rows. Draw the rows from `first` up to but excluding `end`.
+ */
 export function useVirtual<Item extends object>(items: Item[], estimatePx: number) {
   const box = useRef<HTMLDivElement>(null);
   const drawn = useRef<HTMLDivElement>(null);
@@ -56,7 +59,8 @@ export function useVirtual<Item extends object>(items: Item[], estimatePx: numbe
     if (anchor.current) anchor.current.offsetPx = element.scrollTop - rows.topOf(anchor.current.index);
   });
   useLayoutEffect(() => {
-    // A render within the callback would resize the observed elements again, which browsers report as an error.
+    // The render is deferred to the next frame. Within the callback, it would resize the observed elements
+    // again, which browsers report as an error.
     let frame = 0;
     const observer = new ResizeObserver(() => {
       cancelAnimationFrame(frame);
@@ -78,7 +82,7 @@ export function useVirtual<Item extends object>(items: Item[], estimatePx: numbe
     else anchorAt(index, px - rows.topOf(index));
     redraw({});
   };
-  /** Scrolls a row into view, or to the middle. */
+  /** Scrolls a row into view. With `toMiddle`, the row is centred in the viewport. */
   const reveal = (index: number, toMiddle = false) => {
     const visiblePx = box.current?.clientHeight ?? 0;
     const [abovePx, rowPx] = [
@@ -90,7 +94,7 @@ export function useVirtual<Item extends object>(items: Item[], estimatePx: numbe
     else if (abovePx + rowPx > visiblePx) anchorAt(index, rowPx - visiblePx);
     redraw({});
   };
-  /** Keeps a row where it is from now on, also at the start of the list. */
+  /** Keeps a row where it is from now on, even if the list is scrolled to its start. */
   const hold = (index: number) => anchorAt(index, scrolledPx.current - rows.topOf(index));
   const [beforePx, totalPx] = [rows.topOf(first), rows.topOf(items.length)];
   return {

@@ -20,6 +20,6 @@ export function useApi<T>(path: string, params: Params = {}) {
     const dated: Dated<T> = { ...((await response.json()) as ApiResponse<T>), nowMs };
     return { dated, tenant };
   });
-  // The last result stays while the next one loads, but must not pass for that of another tenant.
+  // The last result stays while the next one loads, unless it belongs to another tenant.
   return { ...state, data: data?.tenant === tenant ? data?.dated : undefined };
 }

@@ -86,7 +86,8 @@ interface SelectProps {
 /** A list that is bound to a URL parameter. */
 export function Select({ param, label, options }: SelectProps) {
   const value = useUrlState().params.get(param) ?? '';
-  // A link may have a value that isn't offered, such as a pattern for receivers.
+  // A link may have a value that isn't among the options, such as a pattern for receivers. That value is
+  // added as an option.
   const all = options.some(([offered]) => offered === value) ? options : [...options, [value, value]];
   return (
     <select
@@ -103,7 +104,9 @@ export function Select({ param, label, options }: SelectProps) {
   );
 }
 
-/** The options of a `Select` among names. `all` is the title of the default. */
+/**
+ * Returns the options of a `Select` that chooses one of `names`. `all` is the title of the default option.
+ */
 export const nameOptions = (all: string, names: string[]) =>
   [...new Set(['', ...[...names].sort()])].map((name): [string, string] => [name, name || all]);
 
@@ -127,7 +130,7 @@ export function Verdict({ state, children }: { state: State; children: Component
   );
 }
 
-/** How long ago a time of the API was. The year 1 is its "never". */
+/** Shows how long ago a time from the API was. The API uses the year 1 to mean "never". */
 export function Ago({ time, nowMs }: { time: string; nowMs: number }) {
   const zone = currentZone();
   const ms = Date.parse(time);

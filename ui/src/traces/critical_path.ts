@@ -2,16 +2,16 @@
 
 import type { Interval, SpanNode, Tree } from './tree';
 
-/** The intervals in which each span is on the path itself, and not through a child. */
+/** For each span, the intervals in which the span itself is on the path, and not one of its children. */
 export type CriticalPath = Map<SpanNode, Interval[]>;
 
 const rank = ({ detached }: SpanNode) => [undefined, 'missing parent', 'cycle'].indexOf(detached);
 const byStart = (a: SpanNode, b: SpanNode) => a.start - b.start || (a.key < b.key ? -1 : 1);
 
 /**
- * Finds the critical path as Jaeger does, by walking back from a span's end. The span waited for the child
- * that ends last, before that for the last child that ended before this one began, and so on. A child counts
- * only while its parent runs. `quorate traces show` computes the same path.
+ * Finds the critical path as Jaeger does, by walking back from a span's end. The child that ends last is on
+ * the path. Before it comes the last child that ended before it began, and so on. A child counts only while
+ * its parent runs. `quorate traces show` computes the same path.
  */
 export function criticalPathOf({ roots }: Tree): CriticalPath {
   const path: CriticalPath = new Map();

@@ -12,7 +12,10 @@ function attributeOf({ attributes = [] }: Attributed, name: string): string {
   return valueText(attributes.find(({ key }) => key === name)?.value);
 }
 
-/** The last recorded exception, because the span has outlived the earlier ones. Without one, the attributes may name it. */
+/**
+ * Returns the span's last exception event, because the span kept running after the earlier ones. If there is
+ * no such event, the exception is read from the span's attributes.
+ */
 export function exceptionOf({ otlp }: Span): Exception {
   const source = otlp.events?.filter(({ name }) => name === 'exception').at(-1) ?? otlp;
   return {

@@ -15,7 +15,10 @@ export const MAX_MARKERS = 150;
 /** Markers are at least this far apart, so that each can be clicked. */
 const SPACING_PX = 14;
 
-/** Whether a result has the unit of its exemplars, which arithmetic may have changed. */
+/**
+ * Returns whether a query's result has the same unit as its exemplars. Any arithmetic in the query is assumed
+ * to change the unit.
+ */
 export const keepsUnit = (expression: string) =>
   !/[-+*/^%]/.test(expression.replace(/"(?:[^"\\]|\\.)*"|'[^']*'|`[^`]*`|\[[^\]]*\]/g, ''));
 

@@ -11,7 +11,9 @@ export interface Matches {
   ancestors: Set<SpanNode>;
 }
 
-/** Each keystroke searches all spans, and many spans share a resource. */
+/**
+ * Caches the searchable texts, because each keystroke searches all spans, and many spans share a resource.
+ */
 const texts = new WeakMap<object, string>();
 
 function cached(owner: object, write: () => string): string {

@@ -21,7 +21,7 @@ interface Layout<E> {
 
 export const BOX = { width: 184, height: 66 };
 const GAP = { x: 72, y: 22 };
-/** The room for an edge that passes a layer. */
+/** The height that is reserved for an edge that passes through a layer. */
 const LANE_PX = 4;
 const MARGIN_PX = 24;
 /** Edges that point left run this much lower, so that they don't cover those that point right. */
@@ -96,7 +96,8 @@ function routeOf(chain: Slot[], isBack: boolean): Point[] {
     const level = isBack && height === BOX.height ? y + BACK_OFFSET_PX : y;
     return [x, x + BOX.width].map((side) => ({ x: side, y: level }));
   });
-  // An edge starts and ends at the near sides of its boxes.
+  // Drop the first and the last point, so that the edge starts and ends at the sides of its boxes that face
+  // each other.
   return isBack ? points.slice(1, -1).reverse() : points.slice(1, -1);
 }
 

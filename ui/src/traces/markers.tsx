@@ -7,7 +7,10 @@ import { urlOf } from '../url_state';
 import type { Zone } from '../zone';
 import { type Exemplar, spaced } from './exemplars';
 
-/** The number of ordinary links beside the markers, which serve keyboards and screen readers too. */
+/**
+ * The maximum number of exemplars that are also listed as ordinary links, which keyboards and screen readers
+ * can use.
+ */
 export const MAX_LISTED = 5;
 
 export interface Marker {
@@ -16,11 +19,17 @@ export interface Marker {
   text: string;
   x: number;
   y: number;
-  /** An outlier stays at the upper edge, because a longer axis would flatten the lines. */
+  /**
+   * Whether the exemplar lies above the axis. Its marker is then drawn at the upper edge, because a longer
+   * axis would flatten the lines.
+   */
   isAbove: boolean;
 }
 
-/** Gives a place to the exemplars that lie within or above the area. The first ones get the room if there are many. */
+/**
+ * Computes the positions of the exemplars that lie within or above the area. If markers are too close
+ * together, the earlier one in `all` is kept.
+ */
 export function placed<One extends Pick<Marker, 'exemplar' | 'y'>>(all: One[], { box, x: place }: Area) {
   const inside = all.flatMap((one) => {
     const x = place(one.exemplar.atMs);

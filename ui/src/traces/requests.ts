@@ -40,7 +40,8 @@ async function json<T>(path: string, params: Record<string, string>, signal: Abo
 }
 
 function matchedOf(sets: TempoSpanSet[]): Pick<Summary, 'matched' | 'moreMatched'> {
-  // Each group of `by` gets a row before any gets a second.
+  // The rows are shared evenly among the groups of `by`, so each group gets one row before any group gets a
+  // second.
   const each = Math.max(1, Math.floor(MAX_MATCHED / sets.length));
   const matched = sets.slice(0, MAX_MATCHED).flatMap((set) =>
     set.spans.slice(0, each).map((span) => ({
@@ -99,7 +100,7 @@ export async function getOperations(service: string, signal: AbortSignal): Promi
     { service },
     signal,
   );
-  // A name is listed once for each kind of span.
+  // The response repeats a name for each kind of span, so duplicates are removed.
   const names = [...new Set(found.operations?.map(({ name = '' }) => name))];
   return { names, warnings: found.warnings ?? [] };
 }

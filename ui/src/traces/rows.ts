@@ -1,12 +1,12 @@
-// The rows of a waterfall: spans in the order of their tree, with alike siblings folded into one row.
+// The rows of a waterfall: spans in the order of their tree, with similar siblings folded into one row.
 
 import type { SpanNode } from './tree';
 
-/** The fewest alike siblings that are folded into one row. */
+/** The minimum number of similar siblings that are folded into one row. */
 export const MIN_FOLDED = 5;
 
 export interface Row {
-  /** The key of its span. A fold has the key of its first span with a prefix. */
+  /** The key of the row's span. The key of a fold is that of its first span, with a prefix. */
   key: string;
   /** The row's span, or the first span of a fold. */
   node: SpanNode;

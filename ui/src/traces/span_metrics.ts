@@ -36,7 +36,7 @@ export function graphQueries(rangeS: number) {
     string,
     string,
   ];
-  // A database has no spans, so only its clients know its latency. The comparison drops NaN.
+  // A database sends no spans, so its latency is taken from its clients. The comparison `>= 0` drops NaN.
   const latency = (by: string) => `${p95(by, server, range)} >= 0 or ${p95(by, client, range)}`;
   return {
     calls: rate(ends, `${REQUEST}_total`, range),
@@ -97,7 +97,7 @@ function trafficBy(labels: string[], all: Point[], failed: Point[], latency: Poi
   return (...values: string[]): Traffic | undefined => {
     const perSecond = allOf(...values);
     if (perSecond === undefined) return undefined;
-    // The two rates are extrapolated separately.
+    // The two rates are extrapolated separately, so their ratio can exceed 1.
     const errorRatio = Math.min(1, (failedOf(...values) ?? 0) / perSecond);
     return { perSecond, errorRatio, p95Seconds: latencyOf(...values) ?? Number.NaN };
   };
@@ -108,10 +108,11 @@ const isOf = (kinds: string[], { labels }: Point) => kinds.includes(labels['span
 const trafficOf = (spans: Point[], latency: Point[] = []) =>
   trafficBy(['service'], spans, spans.filter(hasFailed), latency);
 
-/** Looks up a service. `senders` are those that have spans. */
+/** Returns a function that looks up a service by name. `senders` are the services that send spans. */
 function servicesBy(results: GraphResults, senders: Set<string>): (name: string) => Service {
   const { spans, calls, failedCalls } = results;
-  // A service that is down sends no spans, so only its clients know of these requests.
+  // A service that is down sends no spans, so the requests that it didn't answer are taken from the failed
+  // calls of its clients.
   const unanswered = failedCalls
     .filter(
       ({ labels }) => labels['connection_type'] === 'virtual_node' && senders.has(labels['client'] ?? ''),

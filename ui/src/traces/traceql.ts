@@ -9,7 +9,10 @@ type Written = { query: string } | { invalid: 'min' | 'attributes'; hint: string
 /** TraceQL's strings have Go's escapes, which include all that JSON writes. */
 const quoted = (text: string) => JSON.stringify(text);
 
-/** An attribute of any scope, unless its name starts with one. A quoted name knows only two escapes. */
+/**
+ * Formats an attribute's name for TraceQL. The attribute matches in any scope, unless the name starts with a
+ * scope. A quoted name supports only the escapes `\"` and `\\`.
+ */
 function attributeOf(name: string, isQuoted: boolean): string {
   const scope = isQuoted ? '' : (/^(span|resource|event|link)\.(?=.)|^\.(?=.)/.exec(name)?.[0] ?? '');
   const key = name.slice(scope.length);
@@ -24,12 +27,13 @@ const unquoted = (text: string) =>
 function conditionOf(name: string, operator: string, value: string): string {
   const left = `${attributeOf(unquoted(name), name.startsWith('"'))} ${operator}`;
   const asText = `${left} ${quoted(unquoted(value))}`;
-  // Longer numbers may not fit into 64 bits, and leading zeros belong to text.
+  // A value is not treated as a number if it may not fit into 64 bits, or if it has leading zeros.
   const isNumber = /^-?(0|[1-9]\d{0,17})(\.\d+)?$/.test(value);
   if (operator.includes('~')) return asText;
   if (/[<>]/.test(operator)) return isNumber ? `${left} ${value}` : asText;
   if (!isNumber && value !== 'true' && value !== 'false') return asText;
-  // Instrumentations disagree on whether a status code is a number or a string, and TraceQL compares within one type.
+  // Instrumentations disagree on whether a status code is a number or a string, and TraceQL compares only
+  // values of the same type. So the query tests both forms.
   return `(${left} ${value} || ${asText})`;
 }
 
@@ -62,7 +66,10 @@ export function traceQlOf({ service, operation, min, attributes, errors }: Form)
   return { query: conditions.length > 0 ? `{ ${conditions.join(' && ')} }` : '{}' };
 }
 
-/** The calls of a server that sends no spans. The attributes are those by which span metrics name it. */
+/**
+ * Returns a query for the calls to a server that sends no spans. It tests the attributes from which span
+ * metrics take the server's name.
+ */
 export function callsTo(peer: string): string {
   const names = ['peer.service', 'db.namespace', 'db.name', 'server.address', 'db.system.name', 'db.system'];
   return `{ ${names.map((name) => `span.${name} = ${quoted(peer)}`).join(' || ')} }`;

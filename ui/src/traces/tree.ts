@@ -117,7 +117,7 @@ function breakCycles(nodes: SpanNode[]) {
   for (const [walk, first] of nodes.entries()) {
     let node: SpanNode | undefined = first;
     for (; node && !walkOf.has(node); node = node.parent) walkOf.set(node, walk);
-    // Only a cycle leads back to a span of the same walk.
+    // The walk has found a cycle only if it stopped at a span that it had already visited itself.
     if (!node || walkOf.get(node) !== walk) continue;
     let earliest = node;
     for (let other = node.parent; other && other !== node; other = other.parent)

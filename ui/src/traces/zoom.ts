@@ -18,7 +18,9 @@ export function viewOf(text: string, durationNs: number): Interval {
   return fitted({ start: Number(start), end: Number(end) }, durationNs);
 }
 
-/** The part of a view between two shares of its length, which may lie beyond its ends. */
+/**
+ * Returns the part of a view between two fractions of its length. The fractions may be below 0 or above 1.
+ */
 export const partOf = ({ start, end }: Interval, from: number, to: number): Interval => ({
   start: start + (end - start) * from,
   end: start + (end - start) * to,
@@ -36,7 +38,8 @@ export function halved(view: Interval, focus: Interval): Interval {
 /** The parts of intervals that a view shows, counted from its start. */
 export const within = (intervals: Interval[], view: Interval): Interval[] =>
   intervals
-    // An interval that only touches the view would be drawn as if it ran in it.
+    // An interval that only touches an edge of the view is dropped, because it would be drawn as if it ran
+    // within the view.
     .filter(({ start, end }) =>
       start < end ? start < view.end && end > view.start : start >= view.start && end <= view.end,
     )

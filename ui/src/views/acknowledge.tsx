@@ -21,13 +21,13 @@ function selectionOf(params: URLSearchParams) {
   return {
     fingerprint: [...new Set(params.getAll('fingerprint'))],
     filter: params.getAll('filter'),
-    // The link has a plain name, but the API takes a regular expression.
+    // The link has a plain name, but the API takes a regular expression, so the name is escaped.
     receiver: params.get('receiver')?.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&') || undefined,
   };
 }
 
 interface Found {
-  /** The first of the link's alerts that fire. */
+  /** The link's alerts that are firing, up to `MAX_LISTED`. */
   alerts: Alert[];
   firing: number;
   resolved: number;
@@ -39,7 +39,8 @@ interface Found {
 async function find(selection: ReturnType<typeof selectionOf>, signal: AbortSignal): Promise<Found> {
   const list = (state: string) => fetchSummary({ ...selection, state, limit_alerts: MAX_LISTED }, signal);
   const { alerts, matched: firing } = await list('firing');
-  // In a storm, handled alerts may have pushed the others out of the list.
+  // If the list was cut off, handled alerts may have pushed unhandled ones out of it, so those are requested
+  // separately.
   const rest = firing > alerts.length ? await list('unhandled') : undefined;
   const offered = (rest?.alerts ?? alerts).filter(isUnhandled);
   const resolved = Math.max(0, selection.fingerprint.length - firing);
@@ -125,7 +126,7 @@ function Offer({ found }: { found: Found }) {
 
 export default function Acknowledge() {
   const selection = selectionOf(useUrlState().params);
-  // Without a selection, the node would list all alerts of the tenant.
+  // Nothing is requested without a selection, because the node would list all alerts of the tenant.
   const isNamed = Object.values(selection).some((values) => values?.length);
   const { data, error } = usePolled(POLL_MS, isNamed ? JSON.stringify(selection) : undefined, (signal) =>
     find(selection, signal),

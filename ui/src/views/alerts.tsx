@@ -23,7 +23,8 @@ const TABS = [
 function Headline({ counts }: { counts: Counts }) {
   const { firing, unhandled, acknowledged, suppressed, failingRules, lateRules } = counts;
   const parts = Object.entries({ unhandled, acknowledged, muted: suppressed }).filter(([, some]) => some > 0);
-  // A rule that fails or is overdue may be the one that should fire.
+  // Warn if rules fail or are overdue even though no alert fires, because one of those rules might otherwise
+  // be firing.
   const state = firing === 0 && (failingRules > 0 || lateRules > 0) ? 'warn' : firingState(counts);
   return (
     <div class="alerts-headline" role="status">

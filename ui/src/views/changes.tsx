@@ -1,4 +1,4 @@
-// The Changes view: the series that changed at a time, with an expression, or with an alert.
+// The Changes view: the series that changed around a given time, or together with an expression or an alert.
 
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
@@ -84,7 +84,8 @@ function Findings({ subject, time, children }: FindingsProps) {
   // Only an alert's chart comes from the diagnosis. Other subjects show their chart earlier, because the user
   // picks the time in it.
   const query = subject['alert'] && diagnosis.subject?.query;
-  // In the default range of hours, the step of the chart would hide a young incident.
+  // Unless the URL has a time range, the chart shows the range of the diagnosis. In the default range of
+  // hours, the step would be too long to show a recent incident.
   const shown = params.has('from')
     ? time
     : { ...time, fromMs: diagnosis.start * 1e3, toMs: diagnosis.end * 1e3 };

@@ -68,7 +68,7 @@ export default function Explore() {
   const shown = executed.length > 0 ? executed : [''];
   const isTogether = params.has('together') && shown.length > 1;
   const queries = executed.flatMap((text, index) => (text ? [{ text, tag: tagOf(index) }] : []));
-  // In a shared chart, the series have another label, and so other ids.
+  // Reset the series selection, because a shared chart adds a label to each series, which changes their ids.
   const toggleTogether = () => setParams({ together: isTogether ? undefined : '1', only: [], without: [] });
   const set = (index: number, text: string | undefined) => {
     const next = shown.flatMap((old, at) => (at !== index ? [old] : text === undefined ? [] : [text]));

@@ -41,7 +41,7 @@ function useAvailableDashboards() {
 
 const last = (line: Line | undefined): number => {
   const values = line?.values ?? [];
-  // The newest step may have no sample yet.
+  // Look back a few steps, because the newest step may have no sample yet.
   for (let at = values.length - 1; at >= 0 && at >= values.length - 4; at--) {
     const value = values[at];
     if (value !== null && value !== undefined) return value;
@@ -51,7 +51,10 @@ const last = (line: Line | undefined): number => {
 
 const isSilent = (item: Item) => item.silentForMs !== undefined;
 
-/** A rate outlasts its host by some minutes, but is then no current value. */
+/**
+ * Returns a row's current value, or NaN for a silent host. A rate still has values for some minutes after its
+ * host has stopped reporting.
+ */
 const current = (item: Item, column: number) => (isSilent(item) ? Number.NaN : last(item.lines[column]));
 
 /** The highest utilisation among a row's columns, from 0 to 1. */
@@ -61,7 +64,7 @@ function utilisation(item: Item, indicators: Indicator[]): number {
 }
 
 function useItems(dashboard: Dashboard, time: TimeRange) {
-  // A range such as "today" ends in the future, where every row would lack data.
+  // A range such as "today" ends in the future, where no row has data, so the end is limited to now.
   const toMs = useMemo(() => Math.min(time.toMs, nodeNow()), [time.toMs]);
   const grid = gridOf({ fromMs: time.fromMs, toMs }, 60, 15);
   const { params } = useUrlState();
@@ -69,7 +72,7 @@ function useItems(dashboard: Dashboard, time: TimeRange) {
     const requested = dashboard.indicators.map(({ query }) =>
       queryRange(query, grid, { signal, with: LOCAL, max: 1_000 }),
     );
-    // Containers and processes come and go, so only a host is expected to stay.
+    // Only hosts are reported as silent, because containers and processes are expected to come and go.
     const areHosts = dashboard.id === 'hosts' || dashboard.id === 'windows';
     const [responses, silent] = await Promise.all([
       Promise.all(requested),

@@ -27,7 +27,10 @@ function once(names: string[]): string[] {
   return names.filter((name) => !/_(count|sum)$/.test(name) || !all.has(`${familyOf(name)}_bucket`));
 }
 
-/** `ALERTS` sorts first, but says nothing about the user's systems. */
+/**
+ * A sort key that puts the `ALERTS` metrics last. They would come first by name, but say nothing about the
+ * user's systems.
+ */
 const isOfRuler = (name: string) => Number(/^ALERTS(_FOR_STATE)?$/.test(name));
 
 function useNames(job: string, search: string) {

@@ -138,7 +138,10 @@ const CHARTS = [
 const STARTING_MS = 60_000;
 const HISTORY_POLL_MS = 30_000;
 
-/** An hour has steps of half a minute, so a new cluster starts with a shorter time range. Returns whether it is starting. */
+/**
+ * Shortens the default time range on a new cluster, because an hour has steps of half a minute and would show
+ * almost nothing. Returns whether the cluster is starting.
+ */
 function useFirstMinutes(): boolean {
   const { data } = usePolled(HISTORY_POLL_MS, 'history', async (signal) => {
     const [{ startTime }, older] = await Promise.all([
@@ -229,7 +232,7 @@ export default function Overview() {
   const { response, seen } = useStatus(!isLimited);
   const { data, error } = response;
   const isHidden = isLimited || (!!error?.needsLogin && error.status === 403);
-  // Only the cluster's charts have a time range.
+  // Hide the time controls together with the cluster's charts, because nothing else here has a time range.
   useLayoutEffect(() => {
     timeControls.set(!isHidden);
     return () => timeControls.set(true);

@@ -49,7 +49,7 @@ function Link({ href, pages, page, children }: LinkProps) {
   const target = path ? /^(?:\.\.\/|runbooks\/)?([\w-]+)\.md$/.exec(path)?.[1] : page;
   if (target && pages.has(target))
     return <a href={urlOf('runbooks', { page: target, section })}>{children}</a>;
-  // The node has no other part of the manual.
+  // The node serves no other pages of the manual, so a link to one is shown as text with its path.
   return (
     <>
       {children} <span class="faint">({path.replaceAll('../', '')})</span>
@@ -63,7 +63,7 @@ function rendered(node: Markup, pages: Pages, page: string): ComponentChild {
   const children = node.children.map((child) => rendered(child, pages, page));
   if (tag === 'a') return <Link {...{ href, pages, page }}>{children}</Link>;
   if (/^h\d$/.test(tag)) return h(tag, { id: anchorOf(textOf(node)) }, children);
-  // The keyboard must reach what scrolls.
+  // Code blocks and tables can scroll, so they must be focusable by keyboard.
   return h(tag, tag === 'pre' || tag === 'table' ? { tabIndex: 0 } : null, children);
 }
 

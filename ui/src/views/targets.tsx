@@ -155,7 +155,7 @@ function PoolSection({ pool, nowMs, open, health, search }: PoolProps) {
       </span>
     </>
   );
-  // Two targets may share their URL, or their labels, but not both.
+  // The key combines the URL and the labels, because two targets may share one of them, but not both.
   const row = (target: Target) => (
     <TargetRow key={JSON.stringify([target.scrapeUrl, target.labels])} {...{ target, nowMs }} />
   );

@@ -23,7 +23,10 @@ const origin = `http://${address}`;
 const issuer = `${origin}/api/oidc`;
 const front = await startFront();
 
-/** Glewlwyd follows no links out of its web application. They lead to packages that are unpacked or installed. */
+/**
+ * Copies Glewlwyd's web application, and resolves its symbolic links, because Glewlwyd follows no links that
+ * leave that directory. Their targets are in packages that are either unpacked or installed.
+ */
 function copyWebApplication() {
   const source = '/usr/share/glewlwyd/webapp';
   for (const name of fs.readdirSync(join(ROOT, source), { recursive: true })) {

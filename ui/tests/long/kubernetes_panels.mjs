@@ -18,7 +18,9 @@ if (process.argv.length !== 7) {
 }
 const [url, caFile, token, namespace, workload] = process.argv.slice(2);
 const DASHBOARDS = new URL('../../../deploy/dashboards/', import.meta.url);
-/** Only the panels in sight are queried, and the longest dashboard fits into this. */
+/**
+ * The height of the window. Only visible panels are queried, so it is large enough for the longest dashboard.
+ */
 const HEIGHT = 3_200;
 
 /** Runs in the browser. Returns the title of each panel, and what is wrong with it. */
@@ -48,13 +50,14 @@ async function faultsOf({ page, errors }, name) {
   return [...faults, ...errors.splice(0)].map((fault) => `${name}: ${fault}`);
 }
 
-// Chromium takes no file with a CA. So the certificate is verified here, and the browser then accepts it unchecked.
+// Chromium has no option for a CA file. So the certificate is verified here, and the browser then accepts it
+// unchecked.
 if (caFile) {
   const request = get(new URL('/-/ready', url), { ca: readFileSync(caFile), agent: false });
   const [response] = await once(request, 'response');
   response.resume();
 }
-// Chromium asks for no IPv6 address unless it has a route to the internet's.
+// Resolve the name for Chromium, which looks up IPv6 addresses only if it has an IPv6 route to the internet.
 const { hostname } = new URL(url);
 const { address, family } = await lookup(hostname);
 const browser = await launch([

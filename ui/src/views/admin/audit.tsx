@@ -43,7 +43,7 @@ function entryRow({ time, who, from, what, refusal }: Entry, at: number) {
   );
 }
 
-/** `entries` have the newest first. */
+/** Shows entries of the audit log. `entries` are sorted with the newest first. */
 function Entries({ entries, what }: { entries: Entry[]; what: string }) {
   const search = useUrlState().params.get('search') ?? '';
   const found = entries.filter(

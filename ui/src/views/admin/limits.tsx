@@ -20,9 +20,10 @@ function SetFor({ limit: { byTenant, own } }: { limit: Limit }) {
   return <span class="faint">{byTenant ? 'all tenants' : 'the cluster'}</span>;
 }
 
-/** The usage that the nodes' own metrics tell, by the name of its limit. */
+/** Loads the usage of limits from the nodes' own metrics, keyed by the name of the limit. */
 function useUsage(tenant: string, caller: Caller, nowMs: number) {
-  // A request that is bound to be refused would only fill the audit log.
+  // The metrics are queried only if the caller may read them, because refused requests would fill the audit
+  // log.
   const mayRead =
     caller.name === null || caller.scopes.some((scope) => /^(read|admin)@(\*|default)$/.test(scope));
   const queries = {
@@ -56,7 +57,7 @@ function Usage({ limit: { name, value }, used }: { limit: Limit; used: number | 
   );
 }
 
-/** A word of a shell command. */
+/** Quotes a word for a shell command, if necessary. */
 const quoted = (word: string) => (/^\w[\w.-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
 function LimitTable({ tenant, limits, caller, nowMs }: TenantLimits & { caller: Caller; nowMs: number }) {

@@ -13,7 +13,8 @@ export function Loaded<T>({
   render: (data: T, nowMs: number) => ComponentChild;
 }) {
   const { data, error } = useApi<T>(path);
-  // The node explains which role is missing. That is no fault, so it is not shown as one.
+  // The node's message explains which role is missing. A missing role is not a failure, so it isn't styled as
+  // an error.
   if (error?.status === 403 && error.needsLogin)
     return (
       <Empty>

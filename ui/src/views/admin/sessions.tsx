@@ -10,7 +10,7 @@ import { Loaded, Time } from './loaded';
 function endSessions({ name, subject }: Session) {
   if (!confirm(`End all sessions of ${name}?`)) return;
   runAction(async () => {
-    // Two people may have the same name.
+    // The person is identified by the subject, because two people may have the same name.
     const { ended } = await get<EndedSessions>('access/sessions', { person: subject }, { method: 'DELETE' });
     return { text: `Ended ${plural(ended, 'session')} of ${name}.` };
   });

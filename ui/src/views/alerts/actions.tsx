@@ -1,4 +1,5 @@
-// Runs the changes that the user asks for, and reports their outcome where it is seen however far the list is scrolled.
+// Runs the changes that the user asks for, and reports their outcome in a place that stays visible when the
+// list is scrolled.
 
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
@@ -28,7 +29,10 @@ export const outcome = new Store<Outcome | undefined>(undefined);
 
 export const isRunning = (last: Outcome | undefined) => !!last && !last.done && !last.error;
 
-/** If the action needs another login, this opens the login dialog, and `Notice` repeats the action after the login. */
+/**
+ * Runs an action and records its outcome. If the action needs another login, this opens the login dialog, and
+ * `Notice` repeats the action after the login.
+ */
 export async function runAction(action: Action) {
   outcome.set({ action });
   try {
@@ -66,7 +70,7 @@ export function Notice() {
     const failed = outcome.get();
     if (failed?.error?.needsLogin) runAction(failed.action);
   }, [logins]);
-  // An action must not be repeated or undone in another tenant.
+  // Clear the outcome on unmount, so that an action can't be repeated or undone in another tenant.
   useEffect(() => () => outcome.set(undefined), []);
   useEffect(() => {
     if (!last?.done) return;

@@ -29,7 +29,10 @@ export const isWebUrl = (text: string | undefined): text is string => /^https?:\
 const MINUTE_MS = 60e3;
 const HOUR_MS = 60 * MINUTE_MS;
 
-/** The start of an alert's chart. A young alert would be a sliver beside an hour, and an old one shows its last week. */
+/**
+ * Returns the start of an alert's chart. For a recent alert, the chart starts less than an hour before it, so
+ * that the alert isn't a thin sliver. For an old alert, the chart shows only the last week.
+ */
 function chartStartMs({ activeAt }: Alert, nowMs: number): number {
   const activeMs = Math.min(Date.parse(activeAt), nowMs);
   const beforeMs = clamp(4 * (nowMs - activeMs), 10 * MINUTE_MS, HOUR_MS);
@@ -43,7 +46,10 @@ export const diagnosisUrl = (alert: Alert) =>
     from: new Date(Math.floor(chartStartMs(alert, now.get()) / MINUTE_MS) * MINUTE_MS).toISOString(),
   });
 
-/** The time of an alert's evidence: from before it became active until now, but at most an hour. */
+/**
+ * Returns the time range in which an alert's lines and traces are searched: from 15 minutes before it became
+ * active until now, but at most the last hour.
+ */
 function evidenceSpan({ activeAt }: Alert, nowMs: number): Span {
   const beforeAlertMs = Math.min(Date.parse(activeAt), nowMs) - 15 * MINUTE_MS;
   return { fromMs: Math.max(beforeAlertMs, nowMs - HOUR_MS), toMs: nowMs };
@@ -158,7 +164,10 @@ function AlertChart({ alert, rule }: { alert: Alert; rule: NonNullable<Alert['ru
 
 const DURATIONS = ['30m', '1h', '4h', '12h', '1d', '1w'];
 
-/** Acknowledges with a comment or for a duration, also in place of somebody else. */
+/**
+ * The form that acknowledges an alert with a comment or for a duration. It can also take over somebody else's
+ * acknowledgement.
+ */
 function Acknowledgement({ alert: { fingerprint, acknowledgement }, zone }: { alert: Alert; zone: Zone }) {
   const [duration, setDuration] = useState('');
   const verb = acknowledgement ? 'Take over' : 'Acknowledge';

@@ -1,4 +1,4 @@
-// The lines and traces that may explain an alert, each a click from its whole view.
+// The lines and traces that may explain an alert. Each list links to the view that shows all of them.
 
 import type { ComponentChildren } from 'preact';
 import { ErrorMessage, Notes, Placeholder, StatusIcon } from '../../components';
@@ -19,7 +19,10 @@ import { millisText, Name } from '../traces/parts';
 
 const SHOWN_LINES = 5;
 const SHOWN_TRACES = 3;
-/** The lines and the slowest traces are chosen from this many of the newest. */
+/**
+ * The number of newest lines or traces that are fetched. The lines and the slowest traces to show are chosen
+ * from these.
+ */
 const SEARCHED = 200;
 const MAX_LINE_LENGTH = 300;
 const ERRORS = 'detected_level=~"error|critical|fatal"';
@@ -31,7 +34,7 @@ interface EvidenceProps {
 
 interface SectionProps {
   title: string;
-  /** The address of the whole view. */
+  /** The URL of the view that shows all results. */
   all: string;
   /** Says how the rows were selected, so that the reader sees what they belong to. */
   selection?: string;
@@ -86,7 +89,10 @@ function LineRow({ newest, times, all, span, zone }: Repeated & EvidenceProps & 
   );
 }
 
-/** `isOfRule` says that a rule counts the lines of the query, so all of them are evidence, whatever their level. */
+/**
+ * Shows the error lines of a query. If `isOfRule` is set, the alert's rule counts the lines of this query, so
+ * lines of every level are shown.
+ */
 export function LineEvidence(props: EvidenceProps & { query: string; isOfRule: boolean }) {
   const { span, isOfRule } = props;
   const query = isOfRule ? props.query : withMetadataFilter(props.query, ERRORS);

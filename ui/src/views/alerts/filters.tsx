@@ -38,7 +38,7 @@ export function FilterBar({ labelNames }: { labelNames: string[] }) {
   const { params } = useUrlState();
   const filters = filtersOf(params);
   const receivers = useRequest('receivers', fetchReceivers).data ?? [];
-  // The field isn't controlled, so that polling leaves alone what is being typed.
+  // The input is uncontrolled, so that a render after a poll doesn't overwrite what is being typed.
   const matchers = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
     if (matchers.current) matchers.current.value = filters.filter ?? '';

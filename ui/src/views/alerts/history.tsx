@@ -29,7 +29,10 @@ const useEvents = (params: Params) =>
     return { events, start: response.headers.get('Quorate-History-Start') };
   });
 
-/** A storm pushes older events out, which must not read as if they had never happened. */
+/**
+ * Says when the history begins. A storm of alerts pushes older events out, and the reader must not conclude
+ * that they never happened.
+ */
 function Start({ time }: { time: string | null | undefined }) {
   const { zone } = useTimeRange();
   if (!time) return null;

@@ -18,9 +18,15 @@ import { Status } from './status';
 const POLL_MS = 10_000;
 /** How many groups or ungrouped alerts are listed at first. */
 const PAGE = 50;
-/** With more rows, a storm of alerts from one rule would push the other groups out of sight. */
+/**
+ * The number of alerts that a group lists at first. With more rows, a storm of alerts from one rule would
+ * push the other groups out of sight.
+ */
 const ROWS_PER_GROUP = 3;
-/** With more groups, the node would list no alerts for the last ones. */
+/**
+ * The maximum number of groups that are requested. With more, the node would list no alerts for the last
+ * groups.
+ */
 const MAX_GROUPS = 300;
 
 /** The only alert of a list starts expanded, since a link has probably led to it. */
@@ -155,7 +161,10 @@ function AlertGroup({ title, filters, group, isOnly, onShowAll }: GroupProps) {
   );
 }
 
-/** A result keeps what was asked for, because the URL may have changed since. */
+/**
+ * A response together with the filters and the grouping that it was requested for, because the URL may have
+ * changed since.
+ */
 interface Result {
   summary: api.Summary;
   filters: Filters;

@@ -75,7 +75,8 @@ function Form({ old, ...given }: FormProps) {
     start: old ? shown(old.startsAt) : 'now',
     end: old ? shown(old.endsAt) : '2h',
   });
-  // A refresh replaces `old`, but the fields keep what was loaded first.
+  // Keep the ETag of the version that filled the fields. A refresh replaces `old`, but doesn't change the
+  // fields.
   const [etag] = useState(old?.etag);
   const field = (name: keyof typeof fields) => ({
     value: fields[name],
@@ -92,7 +93,8 @@ function Form({ old, ...given }: FormProps) {
     // A duration counts from the moment of saving.
     const span = silenceSpan(fields.start, fields.end, nodeNow(), zone);
     if (!matchers || typeof span === 'string') return;
-    // With another start, the node would replace the silence instead of changing it.
+    // An unedited start is sent exactly as it was stored. With a different start, the node would replace the
+    // silence instead of changing it.
     const keepsStart = old && fields.start === shown(old.startsAt);
     const startsAt = keepsStart ? old.startsAt : new Date(span.fromMs).toISOString();
     const endsAt = new Date(span.toMs).toISOString();
@@ -154,7 +156,7 @@ function Form({ old, ...given }: FormProps) {
   );
 }
 
-/** A save that has failed must not be repeated by a later login. */
+/** Cancelling clears the outcome, so that a later login doesn't repeat a failed save. */
 function cancel() {
   outcome.set(undefined);
   close();
@@ -203,11 +205,13 @@ export function SilenceEditor() {
   const { params } = useUrlState();
   const [id, matchers] = [params.get('silence_id'), params.get('silence')];
   const [who, prompt] = [useStore(caller), useStore(loginPrompt)];
-  // A link is usually opened in a new tab, where this dialog would cover that of the login.
+  // Wait for the login first. A link is usually opened in a new tab, where this dialog would cover the login
+  // dialog.
   if (!who && prompt !== undefined) return null;
   if (id) return <Existing key={id} id={id} />;
   if (matchers === null) return null;
-  // A link without a tenant leads to the user's own, which need not be that of the notification.
+  // A link without a tenant opens the user's own tenant, which may differ from the tenant of the
+  // notification.
   const tenant = params.get('tenant') || who?.tenant || 'default';
   return (
     <ActionDialog

@@ -7,13 +7,19 @@ const DAY_MS = 86_400e3;
 /** A later time can't be sent in RFC 3339. */
 const MAX_END_MS = Date.UTC(9999, 0);
 
-/** A time of day means its next occurrence after `afterMs`, and not its last one as in a chart. */
+/**
+ * Parses a time. A time of day means its next occurrence after `afterMs`, whereas in a chart it means its
+ * last occurrence.
+ */
 function comingMs(text: string, afterMs: number, nowMs: number, zone: Zone): number | undefined {
   if (!/^\d{1,2}:\d\d(:\d\d)?$/.test(text)) return timeMs(text, nowMs, zone);
   return timeMs(text, afterMs + DAY_MS, zone);
 }
 
-/** `end` is a time or a duration. A silence can't start in the past. Returns a sentence if the texts are invalid. */
+/**
+ * Parses the start and the end of a silence. `end` is a time or a duration, and a silence can't start in the
+ * past. Returns an error message if the texts are invalid.
+ */
 export function silenceSpan(start: string, end: string, nowMs: number, zone: Zone): Span | string {
   // A start within the current minute still means today, and not tomorrow.
   const startMs = comingMs(start.trim(), nowMs - 60e3, nowMs, zone);

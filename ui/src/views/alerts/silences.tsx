@@ -28,7 +28,7 @@ function SilenceRow({ silence, zone }: { silence: api.Silence; zone: Zone }) {
   }[status.state];
   const extend = (by: string) =>
     runAction(async () => {
-      // Somebody else may have changed the silence since the list was loaded.
+      // Fetch the silence again, because somebody else may have changed it since the list was loaded.
       const current = await api.fetchSilence(id);
       const toMs = Date.parse(current.endsAt) + (durationMs(by) ?? 0);
       await api.saveSilence({ ...current, endsAt: new Date(toMs).toISOString() });

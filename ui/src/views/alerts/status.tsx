@@ -1,4 +1,4 @@
-// The line that says for how long an alert fires, and who takes care of it.
+// The line that says how long an alert has been firing, and who is handling it.
 
 import type { Alert } from '../../alerts';
 import { nodeNow } from '../../clock';

@@ -1,10 +1,13 @@
-// When something changed, beside the subject of a diagnosis.
+// Shows when a series changed, relative to the subject of a diagnosis.
 
 import { Sparkline } from '../../chart';
 import type { Diagnosis } from '../../openapi';
 import { durationText } from '../../time';
 
-/** The onset that others are compared with. */
+/**
+ * Returns the time that onsets are compared with: the subject's onset, or the time of the diagnosis if there
+ * is none.
+ */
 export const referenceOf = ({ subject, time }: Diagnosis) => subject?.onset ?? time;
 
 export function onsetText(onset: number, diagnosis: Diagnosis): string {
@@ -19,7 +22,10 @@ interface ShapeProps {
   diagnosis: Diagnosis;
 }
 
-/** A line from its lowest to its highest value. A rule marks the same time in all rows. */
+/**
+ * A sparkline that is scaled from its lowest to its highest value. A vertical line marks the reference time,
+ * which is the same in all rows.
+ */
 export function Shape({ values, label, diagnosis }: ShapeProps) {
   const numbers = values.filter((value) => value !== null);
   const lowest = Math.min(...numbers);

@@ -48,7 +48,10 @@ function Folded({ change: { similar, similarCount }, diagnosis }: { change: Chan
   );
 }
 
-/** A counter is compared as a rate, and a histogram as a quantile or a mean, which the labels alone don't tell. */
+/**
+ * Returns what was compared for a series, and its unit. A counter is compared as a rate, and a histogram as a
+ * quantile or a mean. The labels alone don't show this.
+ */
 function measureOf({ query, before, after }: Change): { measure?: string; unit: Unit } {
   const code = withoutStrings(query);
   const rank = /^histogram_quantile\(([\d.]+)/.exec(code)?.[1];
@@ -127,7 +130,7 @@ function notesOf({ doubts = [], warnings }: Diagnosis): string[] {
   ];
 }
 
-/** The result in words, with what makes it unsure, and the links to the subject's lines and traces. */
+/** Shows the result in words, the doubts about it, and the links to the subject's lines and traces. */
 export function Answer({ diagnosis }: { diagnosis: Diagnosis }) {
   const { answer, related = {}, start, end } = diagnosis;
   return (

@@ -13,14 +13,17 @@ const NONE: PlacedMark[] = [];
 
 export const Marks = createContext(NONE);
 
-/** The parameter `annotations` names the kinds that the user has switched. */
+/**
+ * Loads the annotations that are switched on. The URL parameter `annotations` names the kinds that the user
+ * has toggled from their default.
+ */
 export function useAnnotations(uid: string, dashboard: Json, context: Context | undefined) {
   const switched = useUrlState().params.getAll('annotations');
   const layers = layersOf(dashboard);
   const isOn = ({ enable, name }: Json) => (enable === true) !== switched.includes(text(name));
   const wanted = layers.filter(isOn);
   const intent = context && JSON.stringify([wanted, context.selection]);
-  // The clock doesn't interrupt a slow query, which would otherwise never finish.
+  // An automatic refresh doesn't abort a running query, because a slow query would otherwise never finish.
   const running = useRef<{ intent: string | undefined; clockMs: number | undefined }>(undefined);
   const clockMs =
     running.current && running.current.intent === intent ? running.current.clockMs : context?.clockMs;

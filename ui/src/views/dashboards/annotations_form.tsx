@@ -61,7 +61,7 @@ function ofKind(kind: string, sources: Sources): Json {
   };
 }
 
-/** The switches of two layers with one name would act together. */
+/** Returns a name that no layer has yet. The switches of two layers with the same name would act together. */
 function freeName(layers: Json[]): string {
   const taken = new Set(layers.map(({ name }) => name));
   let name = 'Deploys';
@@ -92,7 +92,7 @@ export function AnnotationsForm({ json: dashboard, onChange }: FormProps) {
       {(layer, change) => {
         const kind = kindOf(layer, sources);
         const { name, enable, iconColor, hide, filter } = layer;
-        // Older files have these keys beside `target`.
+        // Older files have these keys on the layer itself, and not in `target`.
         const { expr: _, ...rest } = layer;
         const { expr, tags, type } = targetOf(layer);
         const form = {

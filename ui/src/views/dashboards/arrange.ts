@@ -32,7 +32,8 @@ function dragged(
   const { left, top, width } = grid.getBoundingClientRect();
   const x = Math.round((pointer.clientX - grip.x - left) / ((width + GAP_PX) / COLUMNS));
   const y = Math.round((pointer.clientY - grip.y - top) / ROW_PX);
-  // The grip of a resize is relative to the corner that stays, so the panel grows by as much as it would move.
+  // During a resize, `grip` is measured from the top left corner, which stays in place. So the panel grows by
+  // the distance that a drag would have moved it.
   const wanted = isResize
     ? { ...box, w: Math.min(COLUMNS - box.x, box.w + x - box.x), h: box.h + y - box.y }
     : { ...box, x, y };
@@ -45,7 +46,7 @@ export function useArranging(model: Model, onChange: (model: Model) => void) {
   const [moved, setMoved] = useState<{ id: number }>();
   const stop = useRef<AbortController>(undefined);
   useLayoutEffect(() => () => stop.current?.abort(), []);
-  // An element loses the focus when it moves in the document.
+  // Focus the panel's handle again, because an element loses the focus when it moves in the document.
   useLayoutEffect(
     () => document.querySelector<HTMLElement>(`[data-handle="${moved?.id}"]`)?.focus(),
     [moved],

@@ -5,7 +5,7 @@ import { Store } from '../../store';
 
 const awaited = new Store(0);
 
-/** Reports that a part of the view in sight has nothing to show until the node responds. */
+/** Reports whether a visible part of the view is still waiting for its first response from the node. */
 export const useAwaited = (isAwaited: boolean) => useCounted(awaited, isAwaited);
 
 export const isAnyAwaited = () => awaited.get() > 0;

@@ -25,7 +25,7 @@ import {
 import { now, setParams, urlState, useUrlState } from '../../url_state';
 import { zoneNamed } from '../../zone';
 
-/** A file can't make its viewers query more often than this. */
+/** The shortest refresh interval that a dashboard file can set. */
 const MIN_REFRESH_MS = 5_000;
 const MAX_REFRESH_MS = 86_400e3;
 
@@ -42,13 +42,16 @@ export interface Context extends Resolved {
   clockMs: number;
   /** A key that changes with the user's choices, but not with the clock. */
   selection: string;
-  /** The meaning of some transformations depends on it. */
+  /** The schema version of the dashboard's file, on which the meaning of some transformations depends. */
   schemaVersion: number | undefined;
 }
 
 const WEEK_DAYS = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
 
-/** As in Grafana, the browser's language decides unless the file does. */
+/**
+ * Returns the first day of the week. As in Grafana, it comes from the file, or from the browser's language if
+ * the file sets none.
+ */
 function weekStartOf(dashboard: Json): number {
   const day = WEEK_DAYS.indexOf(text(dashboard['weekStart']).toLowerCase());
   if (day >= 0) return day;
@@ -58,7 +61,7 @@ function weekStartOf(dashboard: Json): number {
   return (locale.getWeekInfo?.().firstDay ?? 1) % 7;
 }
 
-/** Sentences about the settings of time that can't be used. */
+/** Returns a message for each of the dashboard's time settings that can't be used. */
 export function timeProblemsOf(dashboard: Json): string[] {
   const { from, to = 'now' } = object(dashboard['time']);
   const [zone, delay] = [text(dashboard['timezone']), text(object(dashboard['timepicker'])['nowDelay'])];
@@ -137,12 +140,13 @@ export function useDashboardContext(uid: string, dashboard: Json) {
     [definitions],
   );
   const chosen = [...params].filter(([name]) => name.startsWith('var-'));
-  /** The values of the queries that the variables used last. */
+  /** Caches the results of the queries that the variables used last. */
   const known = useRef(new Map<string, string[]>());
   const checked = useRef<ReadonlySet<string>>(new Set());
   const defaults = useMemo(() => new Map<string, string[]>(), [source]);
   const selection = JSON.stringify([chosen, from, to, zone, round, viewDefaults.get()]) + source;
-  // The clock doesn't interrupt a search for values, which might otherwise never finish.
+  // An automatic refresh doesn't abort the queries for the variables' values, because slow ones might
+  // otherwise never finish.
   const running = useRef<{ selection: string; span: Span & { clockMs: number } }>(undefined);
   const latest = { ...range, clockMs: useStore(now) };
   const { fromMs, toMs, clockMs } = running.current?.selection === selection ? running.current.span : latest;
@@ -185,7 +189,8 @@ export function useDashboardContext(uid: string, dashboard: Json) {
       const { name } = variable.definition;
       if (!params.has(`var-${name}`) && !variable.isIncomplete) defaults.set(name, urlValuesOf(variable));
     }
-    // The URL must not keep values that the change of another variable has dropped.
+    // A change of one variable can drop selected values of the variables that depend on it. Remove those
+    // values from the URL too.
     const dropped = resolved.variables.flatMap((variable) => {
       const { name } = variable.definition;
       return choices.checked.has(name) && params.has(`var-${name}`)
@@ -204,7 +209,8 @@ export function useDashboardContext(uid: string, dashboard: Json) {
     };
   });
   const choose = (name: string, values: string[]) => {
-    // The variables that were already marked stay marked, because an earlier choice may still be loading.
+    // Mark the dependent variables, so that their selections are checked again. Earlier marks are kept,
+    // because an earlier choice may still be loading.
     checked.current = new Set([...checked.current, ...dependentsOf(name, definitions)]);
     setParams({ [`var-${name}`]: values.length > 0 ? values : '' });
   };

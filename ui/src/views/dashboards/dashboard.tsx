@@ -94,7 +94,7 @@ function Loaded({ stored, isEarlier, isReadOnly, onStored }: LoadedProps) {
   const { marks, notes, switches } = useAnnotations(uid, dashboard, context);
   const title = text(dashboard['title'], stored.title);
   const { run, error: editError } = useAction();
-  // The page may have been open since before a colleague's save.
+  // Editing starts from the newest version, because somebody else may have saved since the page was loaded.
   const edit = async () => {
     const key = draftKeyOf(uid);
     const newest = await getDashboard(uid);

@@ -17,7 +17,10 @@ export interface Checked {
   warnings: string[];
 }
 
-/** What was entered in the editor of a panel. `id` is absent for a new one, and `typed` is the text of its tab JSON. */
+/**
+ * What was entered in the editor of a panel. `id` is undefined for a new panel, and `typed` is the text in
+ * the editor's JSON tab.
+ */
 export interface PanelForm {
   kind: 'panel';
   id: number | undefined;
@@ -80,10 +83,13 @@ export function checkedOf(source: string, { problems, warnings }: Report): Check
   return { model, missing, warnings };
 }
 
-/** A file without a uid is known by its title, so a new title would make it another dashboard. */
+/**
+ * Returns the source of a model with its uid set. A file without a uid is identified by its title, so
+ * changing the title would create another dashboard.
+ */
 export const sourceWithUid = (model: Model, uid: string) => sourceOf(withSettings(model, { uid }));
 
-/** Has the node check a changed file. Throws if it would refuse to store it. */
+/** Sends a changed file to the node for checking. Throws if the node would refuse to store the file. */
 export const check = async (source: string) => checkedOf(source, await checkDashboard(source));
 
 export const hasChanges = (draft: Draft | undefined) => !!draft?.earlier.length;
@@ -103,7 +109,10 @@ export const drafts = new Drafts<Draft, KeptDraft>('dashboards', {
   }),
 });
 
-/** Take the key before waiting for anything: by then, the URL may name another tenant that has the same uid. */
+/**
+ * Returns the key of a dashboard's draft. Call this before any `await`, because afterwards the URL may name
+ * another tenant that has the same uid.
+ */
 export const draftKeyOf = (uid: string) => JSON.stringify([shownTenant(), uid]);
 
 export function setForm(key: string, form: Draft['form']) {
@@ -134,7 +143,10 @@ export function changeDraft(key: string, current: Checked) {
   drafts.put(key, { ...draft, current, earlier, hasLostSteps });
 }
 
-/** Ends a draft whose state `saved` is stored now. What was changed while the request ran stays a draft. */
+/**
+ * Ends a draft after its state `saved` has been stored. Changes that were made during the request remain as a
+ * draft.
+ */
 export function finishDraft(key: string, saved: Checked, revision: number) {
   const current = drafts.get().get(key)?.current ?? saved;
   drafts.put(key, current === saved ? undefined : { revision, current, earlier: [saved] });

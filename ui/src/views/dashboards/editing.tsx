@@ -60,7 +60,8 @@ export function useEditing(
   // No dialog opens during a save, because the end of the save would close it and lose what was typed.
   const open = (wanted: typeof dialog) => isBusy || setDialog(wanted);
   const change = async (changed: Model) => changeDraft(key, await check(sourceWithUid(changed, uid)));
-  // Moving or removing a panel changes nothing that the check looks at.
+  // Moving or removing a panel needs no new check by the node, because the check doesn't depend on the
+  // layout.
   const onArrange = (changed: Model) => isBusy || changeDraft(key, { ...draft.current, model: changed });
   const save = async (replaced: number) => {
     try {

@@ -33,7 +33,10 @@ export const CALCULATIONS = {
   count: 'Count',
 };
 
-/** The paths of these are below `fieldConfig.defaults`. An override can set each for some fields. */
+/**
+ * The settings whose paths are relative to `fieldConfig.defaults`. An override can set each of them for some
+ * fields.
+ */
 const OF_FIELDS: Setting[] = [
   { label: 'Unit', path: 'unit', choices: UNITS },
   { label: 'Decimals', path: 'decimals', kind: 'number' },
@@ -128,7 +131,7 @@ const switches = (labels: Record<string, string>, ...usual: string[]) =>
     ([path, label]): Setting => ({ label, path, kind: 'switch', usual: usual.includes(path) }),
   );
 
-/** The paths of these are below `options`. */
+/** The settings whose paths are relative to `options`, by type of panel. */
 export const OPTIONS = new Map<string, Setting[]>(
   Object.entries({
     timeseries: WITH_FIGURES,

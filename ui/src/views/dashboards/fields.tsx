@@ -9,7 +9,7 @@ interface FieldProps {
   onInput: (value: string) => void;
 }
 
-/** The most suggestions of an input. Browsers are slow to list more. */
+/** The maximum number of suggestions for an input. Browsers are slow to list more. */
 const MAX_SUGGESTIONS = 500;
 
 interface TextProps extends FieldProps {
@@ -21,7 +21,8 @@ interface TextProps extends FieldProps {
 
 export function TextField({ label, onInput, suggestions = [], isWide, ...input }: TextProps) {
   const id = useId();
-  // An input would drop the line breaks. The field stays a textarea when the last one is deleted, to keep the focus.
+  // A value with line breaks needs a textarea, because an input would drop them. The field stays a textarea
+  // when the last line break is deleted, so that it keeps the focus.
   const hasLines = useRef(false);
   hasLines.current ||= /[\r\n]/.test(input.value);
   const typed = input.value.toLowerCase();
@@ -95,7 +96,9 @@ export function SelectField({
   );
 }
 
-/** The browser keeps what is typed, which needn't be a number yet. */
+/**
+ * An input for a number. It is uncontrolled, because text that is still being typed may not be a number yet.
+ */
 export function NumberField(props: {
   label: string;
   value: unknown;

@@ -12,7 +12,10 @@ export interface Setting {
   label: string;
   /** The keys that lead to the setting's value, with dots between them. */
   path: string;
-  /** `words` is a list of texts, which are typed with commas. Without a kind or choices, it is a text. */
+  /**
+   * The type of the value. `words` is a list of texts, which the user separates with commas. A setting
+   * without a kind or choices is a text.
+   */
   kind?: 'number' | 'switch' | 'words';
   /** The text of each value to choose from. With `words`, several can be chosen. */
   choices?: Record<string, string>;

@@ -18,7 +18,10 @@ import { ImportDialog } from './import';
 import { FormDialog, Star } from './parts';
 import { savedText } from './versions';
 
-/** With more dashboards, a round would take hours, and the address of the playlist would be too long. */
+/**
+ * The maximum number of dashboards in a playlist. With more, a round would take hours, and the playlist's URL
+ * would be too long.
+ */
 const MAX_PLAYED = 50;
 
 function NewDialog({ onClose }: { onClose: () => void }) {

@@ -106,7 +106,10 @@ function Transformed({ panel, data, scope, schemaVersion, ...rest }: ContentProp
   return <PanelContent {...{ panel, frames, interpolate, span: data.span, cuts: data.cuts, ...rest }} />;
 }
 
-/** Shows what the content throws, and tries again when it changes. */
+/**
+ * Renders a panel's content. If rendering throws, this shows the error, and tries again when the panel or its
+ * data changes.
+ */
 function Content({ queries, ...props }: ContentProps & { queries: Query[] }) {
   const [error, reset] = useErrorBoundary();
   useLayoutEffect(() => {
@@ -133,7 +136,8 @@ function planOf(json: Json, outer: Scope, { time, sources, round, clockMs }: Con
     const scope = withValues(outer, builtIns(span, { maxDataPoints: width }));
     const adapted = (sampling?: Sampling) =>
       hasQueries(panel) ? queriesOf(panel, outer, span, time.zone, width, sources, sampling) : [];
-    // A range such as today stays the same while its data grows.
+    // A time range such as "today" stays the same while its data grows, so the request also records how much
+    // of the range has passed.
     const untilMs = Math.min(span.toMs, clockMs);
     const request = {
       queries: adapted(),
@@ -152,9 +156,11 @@ function planOf(json: Json, outer: Scope, { time, sources, round, clockMs }: Con
 /** Says why the picture may be incomplete or empty. */
 function Remarks({ data, panel }: { data: Loaded; panel: Json }) {
   const { errors } = data;
-  // A logs panel is expected to have only some lines, and says so itself.
+  // A logs panel gets no warning about truncated results. It is expected to show only some of the lines, and
+  // says so itself.
   const warnings = panel['type'] === 'logs' ? data.warnings : [...data.warnings, ...data.cuts];
-  // With `noValue`, the author expects that there may be no series.
+  // A missing metric is not reported if `noValue` is set, because the author then expects that there may be
+  // no series.
   const absent = valueAt(panel, ['fieldConfig', 'defaults', 'noValue']) ? undefined : data.absent;
   const remarks = [...errors, ...warnings, ...(absent ? [`No metric ${absent} in this time range`] : [])];
   if (remarks.length === 0) return null;
@@ -171,7 +177,10 @@ function Remarks({ data, panel }: { data: Loaded; panel: Json }) {
   );
 }
 
-/** The age of a panel's values, once it has missed two refreshes. */
+/**
+ * Returns the age of a panel's values if the panel has missed at least two refreshes, and undefined
+ * otherwise.
+ */
 function useOverdueMs(isCurrent: boolean, askedMs = 0): number | undefined {
   const nowMs = useStore(now);
   const last = useRef({ currentMs: nowMs, seenMs: nowMs, missed: 0 }).current;
@@ -208,7 +217,8 @@ export function PanelView({ id = 0, json, scope, context, missing, handle, menu,
     [json, scope, context, width, isInSight],
   );
   planned.current = plan;
-  // A repeated panel's copy stands for another value if the options of its variable change.
+  // Identifies the variable values for which this copy of a repeated panel is drawn. They can change when the
+  // variable's options change.
   const copy = JSON.stringify([...scope].filter(([name, binding]) => binding !== context.scope.get(name)));
   const intent = useMemo(() => ({}), [json, context.selection, copy, width]);
   const { data, isCurrent } = usePanelData(

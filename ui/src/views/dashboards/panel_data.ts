@@ -28,7 +28,7 @@ export function useSight<E extends HTMLElement>() {
       new IntersectionObserver((entries) => update({ isInSight: entries.at(-1)?.isIntersecting ?? false })),
     ];
     for (const observer of observers) observer.observe(element);
-    // The observers report only after the next frame.
+    // Measure the element now, because the observers report only after the next frame.
     const { top, bottom } = element.getBoundingClientRect();
     update({ ...size(), isInSight: top < innerHeight && bottom > 0 });
     return () => {
@@ -41,7 +41,7 @@ export function useSight<E extends HTMLElement>() {
 export interface PanelRequest extends PanelQueries {
   isHeatmap: boolean;
   round: number;
-  /** The end of the part of `span` that has passed. */
+  /** The end of `span`, or the current time if the span ends in the future. */
   untilMs: number;
 }
 
@@ -51,14 +51,14 @@ export interface Loaded extends PanelData {
   span: Span;
   /** The view's time when the data was requested. */
   clockMs: number;
-  /** A metric without series, if the panel is empty. */
+  /** If the panel is empty, the name of a queried metric that has no series. */
   absent?: string | undefined;
 }
 
 /**
- * Returns the panel's latest data. The requests are aborted when the panel leaves the viewport, or when
- * `intent` changes, which stands for the user's choices. A change of the clock alone aborts nothing, because
- * a query that is slower than the auto-refresh would never finish.
+ * Returns the panel's latest data. `intent` stands for the user's choices. The requests are aborted when it
+ * changes, or when the panel leaves the viewport. A change of the clock alone aborts nothing, because a query
+ * that is slower than the auto-refresh would never finish.
  */
 export function usePanelData(
   request: PanelRequest | undefined,

@@ -30,7 +30,7 @@ const NEW_PANEL: Json = {
   type: 'timeseries',
   title: 'New panel',
   targets: [{ refId: 'A', expr: '', legendFormat: '__auto' }],
-  // Without thresholds of its own, a panel is red above 80.
+  // Set a single green threshold, because a panel without thresholds turns red above 80.
   fieldConfig: {
     defaults: { thresholds: { mode: 'absolute', steps: [{ color: 'green', value: null }] } },
     overrides: [],

@@ -40,7 +40,8 @@ function Thresholds({ json: panel, onChange }: FormProps) {
     set(steps.flatMap((other) => (other !== step ? [other] : changed ? [{ ...step, ...changed }] : [])));
   const add = () => {
     const style = [...DEFAULTS, 'custom', 'thresholdsStyle', 'mode'];
-    // A time series draws its thresholds only if its settings ask for that.
+    // A time series draws its thresholds only if its settings ask for that, so adding a threshold turns them
+    // on.
     const isOff = panel['type'] === 'timeseries' && (valueAt(panel, style) ?? 'off') === 'off';
     const value = (number(steps.at(-1)?.['value']) ?? 70) + 10;
     set([...steps, { color: 'red', value }], isOff ? withValue(panel, style, 'line') : panel);
@@ -84,7 +85,10 @@ export function withSortedThresholds(panel: Json): Json {
   return base ? withValue(panel, STEPS, [base, ...steps]) : panel;
 }
 
-/** The id of the property that overrides a setting, and the setting within that property. */
+/**
+ * Returns the id of the property that overrides a setting, and the setting with its path relative to that
+ * property.
+ */
 function overriding(setting: Setting): [id: string, Setting] {
   const keys = setting.path.split('.');
   const id = keys
@@ -93,7 +97,7 @@ function overriding(setting: Setting): [id: string, Setting] {
   return [id, { ...setting, path: ['value', ...keys].join('.') }];
 }
 
-/** The initial values of new properties that need more than the value of their field. */
+/** The initial values of the override properties that need more keys than the one that the form edits. */
 const BEGINNINGS = new Map<string, unknown>([
   ['color', { mode: 'fixed', fixedColor: 'red' }],
   ['custom.hideFrom', { viz: true, legend: false, tooltip: false }],
@@ -166,7 +170,10 @@ export function Overrides({ json: panel, onChange, names }: FormProps & { names:
   );
 }
 
-/** A panel that becomes a logs panel shows times, and asks Loki unless it has a query already. */
+/**
+ * Changes the type of a panel. A panel that becomes a logs panel shows timestamps, and gets Loki as its data
+ * source unless it already has a query.
+ */
 function withType(panel: Json, type: string, sources: Sources): Json {
   if (type !== 'logs') return { ...panel, type };
   const changed = { ...panel, type, options: { showTime: true, ...object(panel['options']) } };

@@ -35,11 +35,11 @@ interface DialogProps {
   action: string;
   /** The text of the button that closes it. */
   dismiss?: string;
-  /** The dialog shows what this throws. */
+  /** Called when the form is submitted. If it throws, the dialog shows the error. */
   onSubmit: () => unknown;
   onClose: () => void;
   isWide?: boolean;
-  /** Whether closing it loses input. Cancel and Escape ask first then. */
+  /** Whether closing the dialog would lose input. If so, Cancel and Escape ask for confirmation. */
   hasChanges?: boolean;
   children: ComponentChildren;
 }
@@ -60,7 +60,7 @@ export function FormDialog(props: DialogProps) {
       class={`dash-dialog ${isWide ? 'is-wide' : ''}`}
       aria-labelledby={id}
       onCancel={(event) => {
-        // Cancelling the choice of a file bubbles up to here.
+        // Check the target, because the `cancel` event of a file input also bubbles up to here.
         if (event.target === dialog.current && !mayClose()) event.preventDefault();
       }}
       onClose={onClose}
@@ -122,7 +122,7 @@ export function Popup({ button, label, class: buttonClass, children }: PopupProp
     };
     for (const type of ['pointerdown', 'focusin']) addEventListener(type, leave, { signal: stop.signal });
     addEventListener('keydown', keys, { signal: stop.signal });
-    // Content that is still loading grows later.
+    // Position the popup again whenever its size changes, because its content may still be loading.
     const observer = new ResizeObserver(keepInSight);
     observer.observe(content);
     return () => {

@@ -24,7 +24,7 @@ function Options({ variable, onChoice, close }: PickerProps & { close: () => voi
   const [chosen, setChosen] = useState(() => urlValuesOf(variable));
   const all = useMemo(() => {
     const { options, selected, isAll } = variable;
-    // A selected value comes first if the list would otherwise lack it.
+    // A selected value is moved to the top if it might otherwise be cut off the list.
     const inSight = new Set(options.slice(0, MAX_LISTED / 2));
     const first = new Set(isAll ? [] : selected.filter((option) => option.value && !inSight.has(option)));
     const rest = options.filter((option) => !first.has(option));

@@ -40,7 +40,10 @@ interface FieldsProps {
   onChange: (target: Json) => void;
 }
 
-/** Loki's data source has no automatic legend. */
+/**
+ * The input for a query's legend. `absent` is stored if the input is empty. It is a parameter because Loki's
+ * data source has no automatic legend.
+ */
 function Legend({ target, onChange, absent }: FieldsProps & { absent: string }) {
   const { legendFormat } = target;
   return (

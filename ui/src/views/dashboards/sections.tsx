@@ -28,7 +28,9 @@ interface SectionsProps {
   editing: Editing | undefined;
 }
 
-/** The address of this dashboard with one panel alone, or with all. */
+/**
+ * Returns the URL of this dashboard with only the panel `viewPanel`, or with all panels if that is undefined.
+ */
 function urlWithPanel(params: URLSearchParams, viewPanel: string | undefined): string {
   return urlOf('dashboards', {
     ...Object.fromEntries([...params.keys()].map((name) => [name, params.getAll(name)])),

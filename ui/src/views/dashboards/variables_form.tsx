@@ -88,7 +88,7 @@ export function checkNames(dashboard: Json) {
     );
 }
 
-/** Makes what is selected the default of each variable. */
+/** Makes the current selection of each variable its default. */
 export function withCurrentValues(dashboard: Json, variables: Variable[]): Json {
   const current = (json: Json) => {
     const variable = variables.find(
@@ -123,9 +123,11 @@ export function VariablesForm({ json: dashboard, onChange }: FormProps) {
       const changed = withFormerName(edited, json);
       const isSameType = changed['type'] === json['type'];
       const isSame = chosen === language && changed['query'] === query && isSameType;
-      // The `options` and `definition` that Grafana saved for the old query would contradict the new one.
+      // Drop the `options` and `definition` that Grafana saved for the old query, because they would
+      // contradict the new query.
       const { options: _, definition: __, current, ...rest } = changed;
-      // A selection can still be among the new values, but a saved text would hide the new default.
+      // A saved selection is kept, because it may still be among the new values. The saved text of a variable
+      // with a single value is dropped, because it would hide the new default.
       const selection = isSameType &&
         !TYPES_WITH_ONE_VALUE.includes(text(json['type'])) &&
         current && { current };

@@ -41,7 +41,10 @@ export const Versions = ({ uid }: { uid: string }) => (
   <Popup button="Versions">{(close) => <VersionList {...{ uid, close }} />}</Popup>
 );
 
-/** Says that an earlier version is shown. Restoring it is a save like any other, so the current one becomes a version. */
+/**
+ * Says that an earlier version is shown, and offers to restore it. Restoring is an ordinary save, so the
+ * current version stays in the history.
+ */
 export function EarlierVersion({ stored }: { stored: Stored }) {
   const { uid } = stored;
   const { run, error } = useAction();

@@ -1,4 +1,4 @@
-// Has the node check a text while it is typed, and lists what it finds.
+// Sends a text to the node for checking while it is typed, and lists the findings.
 
 import { ErrorMessage, StatusIcon } from '../../components';
 import type { Checked, Diagnostic } from '../../openapi';
@@ -8,7 +8,10 @@ import { count } from '../../units';
 const TYPING_PAUSE_MS = 400;
 const MAX_LISTED = 20;
 
-/** `checked` is undefined until the node has checked this very text. An undefined text isn't checked. */
+/**
+ * Checks `text` on the node after a pause in typing, unless it is undefined. The returned `checked` is
+ * undefined until the node has checked exactly this text.
+ */
 export function useCheck(
   text: string | undefined,
   check: (text: string, signal: AbortSignal) => Promise<Checked>,

@@ -4,7 +4,7 @@ import { structuredPatch } from 'diff';
 import { useMemo } from 'preact/hooks';
 import { plural } from '../../units';
 
-/** Comparing two large texts that have little in common takes long. */
+/** The time limit of a comparison. Comparing two large texts that have little in common takes long. */
 const TIMEOUT_MS = 1_000;
 
 function Line({ line }: { line: string }) {

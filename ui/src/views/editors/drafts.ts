@@ -31,7 +31,10 @@ export interface ConfigDraft {
   templates: Record<string, string>;
   /** The configuration that saving replaces, if the tenant has one. */
   base: StoredConfig | undefined;
-  /** The text with what was entered in the open dialog. It takes the place of `text` when the view is left. */
+  /**
+   * The text of the configuration, including the input of the open dialog. It replaces `text` when the user
+   * leaves the view.
+   */
   entered?: string | undefined;
   /** The last text that the node has checked, and the same without typed secrets. Only the latter survives a reload. */
   checked?: { text: string; withoutSecrets: string };

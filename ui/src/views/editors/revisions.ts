@@ -20,8 +20,8 @@ export async function fetchVersion(url: string, options: RequestOptions): Promis
 }
 
 /**
- * Changes a document if it is still at the version `base`, or if `base` is undefined and the document is
- * still absent. Returns whether the change was made.
+ * Sends a change on the condition that the document is still at the version `base`. If `base` is undefined,
+ * the condition is that the document doesn't exist. Returns whether the change was made.
  */
 export async function changeAt(base: Version | undefined, url: string, options: RequestOptions) {
   try {

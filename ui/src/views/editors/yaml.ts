@@ -54,7 +54,7 @@ export function readYaml(text: string): Json | string {
         hasAlias = true;
       },
     });
-    // A change of the anchored value would silently change its other uses.
+    // Forms can't edit aliases, because changing an anchored value would silently change its other uses.
     if (hasAlias) return 'The YAML has aliases, which forms can’t edit.';
     const { contents, commentBefore, comment } = document;
     if (isMap(contents)) {
@@ -123,18 +123,21 @@ export function storedYaml(text: string): Json {
 /** The value of a flag, in any spelling of YAML 1.1. */
 export const isOn = (value: unknown) => /^(true|yes|y|on)$/i.test(String(value));
 
-/** The name of a rule group, also if forms can't edit it. */
+/** Returns the name of a rule group, even if forms can't edit its YAML. */
 export function groupNameOf(text: string): string {
   const name = parseDocument(text, SCHEMA).get('name');
   return typeof name === 'string' ? name : '';
 }
 
-/** The group in a rule file that has just one, as an exported file does. Any other text stays as it is. */
+/**
+ * If the text is a rule file with exactly one group, as an exported file is, returns the YAML of that group.
+ * Returns any other text unchanged.
+ */
 export function withoutFile(text: string): string {
   const file = /^groups:/m.test(text) ? readYaml(text) : '';
   if (typeof file === 'string' || Object.keys(file).length > 1) return text;
   const [group, ...others] = list(file['groups']);
-  // A file that is still being typed has no rule yet.
+  // A group without any rule is left in its file, because the user is probably still typing it.
   const isWhole = isObject(group) && objects(group['rules']).some((rule) => rule['expr']);
   return isWhole && others.length === 0 ? writeYaml(group) : text;
 }

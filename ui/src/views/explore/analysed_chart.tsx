@@ -41,7 +41,9 @@ function useLinesOf(rows: Row[], matrix: Matrix, expression: string) {
 const lineOf = ({ lines }: Matrix, row: Row | undefined) =>
   lines.findIndex(({ labels, values }) => row && values.length > 0 && idOf(labels) === idOf(row.labels));
 
-/** Fades everything but the stressed lines, and draws the band of the line `focus` behind them. */
+/**
+ * Fades all lines except those in `stressed`, and draws the expected range of the line `focus` behind them.
+ */
 function layers(stressed: number[], focus: number, band: Band | undefined): Extend {
   return (lines, rest) => {
     const faded = stressed.length > 0 && { opacity: 0.2 };

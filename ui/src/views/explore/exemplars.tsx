@@ -23,7 +23,10 @@ interface ExemplarsProps {
   unit: Unit;
 }
 
-/** An exemplar of TraceQL's histogram has the count of its bucket as its value, but a heatmap's axis has the bounds. */
+/**
+ * Moves each exemplar to the bound of its bucket. In TraceQL's histograms, an exemplar's value is the
+ * bucket's count, but a heatmap's axis shows the bounds.
+ */
 const atBounds = (exemplars: Exemplar[]) =>
   exemplars.map((one) => ({ ...one, value: Number(one.labels[BUCKET]) })).sort((a, b) => b.value - a.value);
 
@@ -48,7 +51,8 @@ export function Exemplars({ area, matrix, expression, time, isHeat, unit }: Exem
   }, [data, matrix, isHeat]);
   const places = useMemo(() => {
     const bounds = isHeat && matrix.heat?.bounds;
-    // The axis of a heatmap counts buckets.
+    // Converts a value to a position on the axis. On a heatmap's axis, the position is the index of the
+    // value's bucket.
     const levelOf = (value: number) =>
       bounds ? bounds.filter((bound) => bound < value).length + 0.5 : value;
     return placed(

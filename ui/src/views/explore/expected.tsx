@@ -12,7 +12,10 @@ import { count } from '../../units';
 import { useUrlState } from '../../url_state';
 import type { Zone } from '../../zone';
 
-/** The user may have hidden the most unusual series, so this many are asked for. */
+/**
+ * The maximum number of series whose explanation is requested. One would not be enough, because the user may
+ * have hidden the most unusual series.
+ */
 const MAX_EXPLAINED = 100;
 
 export interface Band {
@@ -33,14 +36,14 @@ function useBand(query: string, labels: Labels | undefined, grid: Grid) {
       queryRange(restricted(`anomaly_${edge}(${query})`, [labels ?? {}]), grid, { signal, with: { read } });
     const edges = await Promise.all([request('lower'), request('expected'), request('upper')]);
     const [lower, expected, upper] = edges.map(({ lines }) => lines[0]?.values);
-    // The notes are rewritten to equal those of the explanation. They differ only in the function's name and
-    // in a position within our own query.
+    // Rewrite the notes so that they equal the same notes from the explanation. Otherwise they would differ
+    // in the function's name, and in a position within the query that is generated here.
     const notes = edges[1].notes.map((note) =>
       note.replace(/ \(\d+:\d+\)$/, '').replace('anomaly_expected', 'anomaly_score'),
     );
     return { key, notes, band: lower && expected && upper && { lower, expected, upper } };
   });
-  // An earlier result belongs to another series or to other steps.
+  // Ignore a result with an earlier key, because it belongs to another series or to other steps.
   const current = data?.key === key ? data : undefined;
   return { band: current?.band, notes: current?.notes ?? [], isKnown: !!current, error, loading };
 }

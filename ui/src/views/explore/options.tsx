@@ -51,7 +51,7 @@ export function Options(props: OptionsProps) {
       </label>
     );
   };
-  // The URL may have any other step.
+  // The URL may have a step that is not in `STEPS`, so that step is offered too.
   const steps = new Set([...STEPS, params.get(paramOf('step', index)) || '1s']);
   const chart = {
     queries: queries.map(({ text }) => text),

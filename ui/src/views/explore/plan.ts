@@ -34,7 +34,7 @@ export const usesStep = ({ text }: Query) => /\$\{?__\w*interval/.test(text);
 
 const variablesIn = (text: string) => text.match(/\$(__\w+|\{__\w+\})/g) ?? [];
 
-/** The grid of a chosen step, or why there is none. */
+/** Returns the grid for the step that the user chose, or an error message if the step can't be used. */
 function chosenGrid(text: string, { fromMs, toMs }: Span): Grid | string {
   // Prometheus's links give a step in seconds.
   const step = (durationMs(text) ?? Number(text) * 1e3) / 1e3;
@@ -46,7 +46,10 @@ function chosenGrid(text: string, { fromMs, toMs }: Span): Grid | string {
   return { start, step, count };
 }
 
-/** The texts of the queries are their ids in `sampling`. */
+/**
+ * Chooses the steps, and fills in the variables of the queries. In `sampling`, the id of each query is its
+ * text.
+ */
 export function planOf(
   queries: Query[],
   span: Span,
@@ -56,7 +59,8 @@ export function planOf(
 ): Plan {
   const chosen = step ? chosenGrid(step, span) : undefined;
   const isChosen = typeof chosen === 'object';
-  // As in Grafana, an interval is at least one scrape long, and a chosen step stands for the scrape interval.
+  // As in Grafana, `$__interval` is at least one scrape interval, and a step that the user chose is used as
+  // the scrape interval.
   const minStepS = queries.some(usesStep) ? Math.max(DEFAULT_SCRAPE_MS, sampling.leastStepMs) / 1e3 : 1;
   const steps = queries.some(({ text }) => isTraceMetrics(text)) ? TRACE_STEPS : widthPx;
   const grid = isChosen ? chosen : gridOf(span, steps, minStepS);

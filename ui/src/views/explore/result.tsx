@@ -115,7 +115,8 @@ interface DrawnProps extends Omit<ResultProps, 'queries'> {
 function Graph({ matrix, expression, index, time, shape, style, unit, selection, isFull }: DrawnProps) {
   const { params } = useUrlState();
   const isHeat = shape === 'heat';
-  // Other charts of a histogram show counts, sums or exponents, so an exemplar's value has no place on their axis.
+  // Exemplars are shown only for TraceQL, heatmaps, quantiles and averages. Other charts of a histogram show
+  // counts, sums or exponents, so an exemplar's value has no place on their axis.
   const isTraced = isTraceMetrics(expression ?? '');
   const hasExemplars =
     expression && !style && (isTraced || isHeat || /histogram_(quantile|avg)/.test(expression));
@@ -185,7 +186,10 @@ function Drawn(props: DrawnProps) {
   );
 }
 
-/** The labels of the series that is shown alone, or else those that all series share. */
+/**
+ * Returns the labels of the series that is shown alone. If no series is shown alone, returns the labels that
+ * all series share.
+ */
 function sharedLabels({ rows }: Matrix, { only }: SeriesSelection): Labels {
   const shown = only ? rows.filter(({ labels }) => idOf(labels) === only) : rows;
   const isShared = ([name, value]: [string, string]) => shown.every(({ labels }) => labels[name] === value);
@@ -287,7 +291,8 @@ export function Result({ queries, index, time }: ResultProps) {
     filter: chosen('filter') ?? '',
   };
   const { data, error, loading, plan } = useResult(queries, time, width, chosen('step'), selection);
-  // The analyses and the explanation take one query, whose series have their own labels.
+  // The analyses and the explanation are offered only for a single query, whose series have no added `query`
+  // label.
   const expression = queries[0]?.tag ? undefined : plan.queries[0]?.text;
   const isPromQl = !!expression && !isTraceMetrics(expression);
   const shapes = useMemo(() => (data ? shapesOf(data.matrix, selection) : []), [data]);
@@ -300,7 +305,8 @@ export function Result({ queries, index, time }: ResultProps) {
   const unit = keyIn(UNITS, chosen('unit')) ?? guessed;
   const at = chosen('at') ?? new Date(time.toMs).toISOString();
   const found = data?.matrix.rows.length ?? 0;
-  // A range query refuses a range vector. Only the node's parser knows whether that is the reason.
+  // A range query fails if its expression is a range vector. Ask the node's parser whether that was the cause
+  // of this error.
   const refusal = expression && error?.kind === 'bad_data' ? error.message : undefined;
   const { data: isRange } = useRequest(refusal, (signal) => isRangeVector(expression ?? '', signal));
   const isRaw = expression && refusal && isRange;
@@ -374,7 +380,8 @@ export function Result({ queries, index, time }: ResultProps) {
             {found > 0 ? (
               <a href={urlOf('changes', { q: expression, from: time.from, at })}>What changed with it?</a>
             ) : (
-              // The condition of an alert returns nothing while all is well.
+              // Offer an alert even for an empty result, because the condition of an alert returns nothing
+              // while all is well.
               <AlertLink query={expression} />
             )}
             {/* An alert that began after the last step has no point yet, but its query names its service. */}

@@ -16,7 +16,10 @@ export function samplesOf({ values = [], histograms = [] }: Series): Sample[] {
   return values.length > 0 && histograms.length > 0 ? all.sort((a, b) => a.ms - b.ms) : all;
 }
 
-/** The ranges of the buckets, with their counts. The API's first number says which ends belong to a bucket. */
+/**
+ * Returns the ranges of the buckets, with their counts. In the API, the first number of a bucket says which
+ * of its bounds are inclusive.
+ */
 export const bucketsOf = ({ buckets = [] }: NativeHistogram) =>
   buckets.map(([ends, lower, upper, count]) => ({
     range: `${ends === 1 || ends === 3 ? '[' : '('}${lower},${upper}${ends === 0 || ends === 3 ? ']' : ')'}`,

@@ -49,12 +49,13 @@ export function Context({ id, stream: query }: { id: string; stream: string }) {
     () => after.lines?.find(({ timeNs, text }) => timeNs === atNs && checksumOf(text) === checksum),
     [after.lines],
   );
-  // Many lines can have the same time.
+  // Many lines can have the same time, so the wanted line may be on a later page.
   const mayFollow = !exact && after.lines?.at(-1)?.timeNs === atNs && after.rest === 'more';
   useEffect(() => {
     if (mayFollow) after.loadMore();
   }, [mayFollow, after.lines]);
-  // The query may have changed the text.
+  // If no checksum matches, mark the first line with this time, because the query may have changed the line's
+  // text.
   const marked = exact ?? after.lines?.find(({ timeNs }) => timeNs === atNs);
   const error = before.error ?? after.error;
   return (

@@ -34,7 +34,7 @@ function ExportDialog({ lines, paged, onClose }: ExportProps & { onClose: () => 
     if (!isLoadingAll) return;
     if (rest === 'more') paged?.loadMore(MAX_PAGE_LINES);
     else if (rest === 'nothing') save();
-    // If the file would lack lines, the user decides.
+    // If not all lines could be loaded, don't save. The user decides whether an incomplete file is wanted.
     else if (rest !== 'loading') setLoadingAll(false);
   }, [isLoadingAll, rest, lines]);
   const loadAll = () => {

@@ -15,13 +15,16 @@ import { setParams, toggled, useUrlState } from '../../url_state';
 import { filterBy } from './state';
 
 const MAX_VALUES = 10;
-/** The most fields that are listed. The user finds the others by their names. */
+/** The maximum number of fields that are listed. The user can search for the others by name. */
 const MAX_LISTED = 100;
 
 interface FieldListProps {
   query: string;
   sample: Sample;
-  /** The time range in which the node counts. Without one, only the sample counts. */
+  /**
+   * The time range in which the node counts the values. If it is undefined, they are counted only in the
+   * sample of loaded lines.
+   */
   span: Span | undefined;
   isLoading: boolean;
 }
@@ -77,7 +80,7 @@ export function FieldList(props: FieldListProps) {
   const { query, sample, span, isLoading } = props;
   const opened = useUrlState().params.getAll('field');
   const [search, setSearch] = useState('');
-  // A phone has no room for the list beside the lines.
+  // Whether the list is shown on a phone, which has no room for it beside the lines.
   const [isShown, setShown] = useState(opened.length > 0);
   const selector = selectorTextIn(query);
   const key = span && !isLoading ? JSON.stringify([selector, span.fromMs, span.toMs]) : undefined;

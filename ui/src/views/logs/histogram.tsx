@@ -40,7 +40,7 @@ interface Counts {
   span: Span;
   /** The starts of the bars. */
   grid: Grid;
-  /** The most severe comes first. */
+  /** The bars of each level, the most severe level first. */
   bars: Bars[];
   /**
    * Whether the counts cover exactly the time range. The node counts whole bars, so the first and the last
@@ -85,7 +85,7 @@ function countLoaded(lines: Line[], span: Span): Counts {
 async function countStored(query: string, span: Span, signal: AbortSignal): Promise<Counts> {
   const counts = emptyCounts(span, false);
   const { grid } = counts;
-  // A step counts the lines before it.
+  // Each step counts the lines before it, so the query is evaluated at the ends of the bars.
   const ends = { ...grid, start: grid.start + grid.step };
   const { lines } = await queryLogRange(countQuery(query, LEVEL_LABEL, grid.step * 1e3), ends, {
     signal,
@@ -194,9 +194,12 @@ function Drawn({ counts, zone }: { counts: Counts; zone: Zone }) {
 interface HistogramProps {
   query: string;
   time: TimeRange;
-  /** The count reads all lines, so it waits until the first ones are shown. */
+  /**
+   * Whether the counting query must wait. It reads all lines, so it starts only after the first lines are
+   * shown.
+   */
   isWaiting: boolean;
-  /** All lines of the query, if the first page had them. They are then counted here. */
+  /** All lines of the query, if they fit into the first page. They are then counted in the browser. */
   all: Line[] | undefined;
 }
 

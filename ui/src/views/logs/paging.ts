@@ -9,7 +9,10 @@ import { useRequest } from '../../query';
 /** The view holds at most this many lines, or this many characters. */
 export const MAX_LINES = 100_000;
 const MAX_SIZE = 128 << 20;
-/** The first page is small, so that it comes at once. Each further one doubles the lines. */
+/**
+ * The size of the first page, which is small so that it arrives quickly. Each further page doubles the number
+ * of loaded lines.
+ */
 const FIRST_LINES = 200;
 const MIN_PAGE_LINES = 800;
 
@@ -29,14 +32,17 @@ export interface PagedLines {
   result: object | undefined;
   warnings: string[];
   error: ApiError | undefined;
-  /** Whether the lines aren't those of the search yet. */
+  /** Whether the search is still running, so that `lines` don't belong to it yet. */
   loading: boolean;
   /** What follows the last line. */
   rest: 'nothing' | 'more' | 'loading' | 'beyond the limit' | ApiError;
   loadMore: (limit?: number) => void;
 }
 
-/** The node says how many lines fit if they are too large for one response. */
+/**
+ * Loads a page. If its lines are too large for one response, the node's error says how many fit, and the
+ * request is repeated with that limit.
+ */
 async function pageOf(search: LineSearch, signal: AbortSignal): Promise<Page> {
   try {
     return await searchLines(search, { signal });
@@ -49,7 +55,7 @@ async function pageOf(search: LineSearch, signal: AbortSignal): Promise<Page> {
 
 const sizeOfAll = (lines: Line[]) => lines.reduce((sum, line) => sum + sizeOf(line), 0);
 
-/** `key` changes with the search. */
+/** Loads the lines of a search page by page. `key` must change whenever the search does. */
 export function usePagedLines(key: string | undefined, search: Search, firstLines = FIRST_LINES): PagedLines {
   const start = useRequest(key, async (signal) => {
     const first = await pageOf({ ...search, limit: firstLines }, signal);

@@ -21,7 +21,8 @@ function rowsOf(patterns: Pattern[], span: Span) {
   const { step } = gridOf(span, STEPS);
   const first = Math.floor(span.fromMs / 1e3 / step);
   const steps = Math.ceil(span.toMs / 1e3 / step) - first;
-  // A pattern comes once for each level, but its filter finds the lines of all.
+  // The response lists a pattern once for each level. These entries are merged, because a pattern's filter
+  // finds the lines of all levels.
   const rows = new Map<string, { pattern: string; values: number[]; lines: number }>();
   for (const { pattern, samples } of patterns) {
     const row = rows.get(pattern) ?? { pattern, values: new Array(steps).fill(0), lines: 0 };

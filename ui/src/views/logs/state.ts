@@ -26,7 +26,7 @@ export function changeQuery(change: (query: string) => string, more: Record<stri
 export const filterBy = (field: Field, isKept: boolean) =>
   changeQuery((query) => withFilter(query, field, isKept));
 
-/** Tells a line from others of its stream and time. */
+/** Returns a checksum that distinguishes a line from other lines with the same stream and time. */
 export function checksumOf(text: string): string {
   let sum = 0;
   for (let at = 0; at < text.length; at++) sum = (Math.imul(sum, 31) + text.charCodeAt(at)) >>> 0;

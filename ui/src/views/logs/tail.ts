@@ -7,7 +7,10 @@ import { type Line, sizeOf } from '../../logs/lines';
 import { followLines } from '../../logs/requests';
 import { usePolled } from '../../polling';
 
-/** A tail keeps its newest lines, up to this many or to this many characters. */
+/**
+ * A tail keeps only its newest lines. These constants limit their number, and their total length in
+ * characters.
+ */
 export const MAX_TAIL_LINES = 10_000;
 const MAX_SIZE = 32 << 20;
 const POLL_MS = 500;
@@ -16,7 +19,7 @@ const FIRST = { lines: 100, ms: 15 * 60e3 };
 const MAX_RESPONSES_BEHIND = 20;
 
 interface Tail {
-  /** The last to arrive comes first. */
+  /** The lines, with the most recently arrived first. */
   lines?: Line[];
   position?: string | undefined;
   responsesBehind: number;
@@ -47,7 +50,8 @@ async function advance(tail: Tail, query: string, signal: AbortSignal) {
     if (position && error instanceof ApiError && error.status === 400) startAgain(tail, error.message);
     throw error;
   });
-  // Another request may already be on its way from the same position.
+  // Discard the response of an aborted request, because another request may already be running from the same
+  // position.
   signal.throwIfAborted();
   const before = position ? (tail.lines ?? []) : [];
   tail.lines = arrived.lines.length > 0 ? newest(arrived.lines.reverse().concat(before)) : before;
@@ -62,7 +66,7 @@ export function useTail(query: string, isPaused: boolean) {
     const isFirst = !tail.position;
     await advance(tail, query, signal).catch((error) => {
       if (signal.aborted) throw error;
-      // A failing node is asked again at the usual pace, and a wrong query not at all.
+      // After an error, poll at the normal interval. If the node has rejected the query itself, stop polling.
       tail.responsesBehind = 0;
       if (isFirst && error instanceof ApiError && error.status === 400) tail.refused = error;
       throw error;

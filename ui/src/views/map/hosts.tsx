@@ -5,16 +5,16 @@ import { LOCATED, LOCATION_LABELS } from '../../location';
 import { hostSeries } from '../../silent_hosts';
 import { DASHBOARDS } from '../../standard_charts';
 
-/** The column CPU of the Hosts view, for Linux and Windows. */
+/** The query of the CPU column in the Hosts view, for Linux and Windows. */
 const CPU = DASHBOARDS.filter(({ id }) => id === 'hosts' || id === 'windows')
   .flatMap(({ indicators }) => indicators.filter(({ title }) => title === 'CPU'))
   .map(({ query }) => query)
   .join(' or ');
 
-/** One series of each host, with the matchers of each way to give a location. */
+/** Selects one series of each host that has location labels, in any of the supported forms. */
 const PLACED = LOCATED.map((selector) => `${selector.slice(0, -1)}, ${hostSeries().slice(1)}`).join(' or ');
 
-/** The places are the "many" side of the match, because a host that has just moved has two. */
+/** The places are the "many" side of the match, because a host that has just moved has two places. */
 export const PLACED_HOSTS_CPU = `(${CPU}) * on (instance) group_right () group by (instance, ${LOCATION_LABELS.join(', ')}) (${PLACED})`;
 
 const EXAMPLE = `static_configs:

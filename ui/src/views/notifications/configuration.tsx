@@ -44,7 +44,10 @@ function reasonOf(stored: StoredConfig | undefined): string {
   return `Somebody else has ${stored ? 'changed' : 'deleted'} the configuration since you opened it.`;
 }
 
-/** Throws the errors that a change adds. Those that the draft already has don't keep it from being corrected in steps. */
+/**
+ * Throws if a change adds errors. Errors that the draft already had are allowed, so that the user can correct
+ * them one at a time.
+ */
 async function assertNoNewErrors(before: ConfigDraft, after: ConfigDraft) {
   const { errors } = await checkConfig(after);
   if (errors.length === 0) return;
@@ -61,7 +64,10 @@ function setEntered(tenant: string, first: ConfigDraft, entered: string | undefi
   configDrafts.put(tenant, isChanged ? { ...draft, entered } : undefined);
 }
 
-/** Keeps a draft beyond its dialog and beyond a reload. `ofText` is the node's check of the draft's text. */
+/**
+ * Preserves a draft when the user leaves an open dialog or reloads the page. `ofText` is the result of the
+ * node's check of the draft's text.
+ */
 function useKeeping(tenant: string, unsaved: ConfigDraft | undefined, ofText: Checked | undefined) {
   const templates = unsaved?.templates ?? {};
   const ofEntered = useCheck(unsaved?.entered, (text, signal) =>
@@ -145,7 +151,8 @@ function Editor({ tenant, stored, fragments, mayChange, tab, onTab, isJustSaved,
   const save = async (replaced: StoredConfig | undefined) => {
     const saved = { text, templates: (replaced ?? draft).templates, base: replaced };
     const checked = await checkConfig(saved);
-    // A secret that somebody else has removed is an error too, but the conflict explains it better.
+    // If somebody else has removed a secret, the check fails too. In that case the conflict is shown, because
+    // it explains the problem better.
     const isOutdated = checked.errors.length > 0 && (await fetchConfig(tenant))?.etag !== replaced?.etag;
     if (!isOutdated) assertValid(checked);
     if (!isOutdated && (await saveConfig(tenant, saved))) reload(true);
@@ -272,7 +279,8 @@ function Editor({ tenant, stored, fragments, mayChange, tab, onTab, isJustSaved,
 function Loaded(props: Omit<EditorProps, 'stored' | 'fragments'>) {
   const { data, error } = useRequest('config', async (signal) => {
     if (props.mayChange) {
-      // The role `rules` alone may change the configuration, but not read the status.
+      // Ignore a failure, because a login with only the role `rules` may change the configuration, but may
+      // not read the status.
       const inForce = fetchInForce(signal).catch(() => undefined);
       return { stored: await fetchConfig(props.tenant, signal), fragments: (await inForce)?.fragments ?? [] };
     }
@@ -289,7 +297,7 @@ function Loaded(props: Omit<EditorProps, 'stored' | 'fragments'>) {
 
 export function Configuration() {
   const tenant = useShownTenant();
-  // Until the login is known, the request itself tells whether one is needed.
+  // Until the login is known, assume that changes are allowed. The request fails if a login is needed.
   const mayChange = useMayChangeRules() ?? true;
   const [tab, onTab] = useState<Tab>('Lists');
   const [{ loads, isJustSaved }, setLoads] = useState({ loads: 0, isJustSaved: false });

@@ -66,7 +66,10 @@ function ItemDialog<T>(props: ItemDialogProps<T>) {
   );
 }
 
-/** YAML is read as texts, but a switch needs a boolean. */
+/**
+ * The fields of a form for YAML values. YAML scalars are read as texts, so the values of switches are
+ * converted to booleans.
+ */
 function YamlFields({ json, onChange, settings }: FormProps & { settings: Setting[] }) {
   const flags = settings
     .filter(({ kind, path }) => kind === 'switch' && typeof json[path] === 'string')
@@ -82,7 +85,10 @@ const choice = (label: string, path: string, names: string[], none = 'Choose…'
   choices: { '': none, ...choicesOf(...names) },
 });
 
-/** People and fallbacks can't have a schedule as their receiver. */
+/**
+ * Returns the receivers that are not on-call schedules. Only these can be the receiver of a person or a
+ * fallback.
+ */
 const plainReceivers = (config: Json) =>
   namesIn(objects(config['receivers']).filter((one) => !one['on_call']));
 

@@ -1,4 +1,5 @@
-// Changes to a notification configuration. Each returns a new one, and keeps the keys that it doesn't know.
+// Functions that change a notification configuration. Each returns a new configuration, and keeps the keys
+// that it doesn't know.
 
 import { withValue } from '../../dashboard/edit';
 import type { Json } from '../../dashboard/frame';
@@ -7,8 +8,8 @@ import { isObject, list, object, objects, text } from '../../dashboard/read';
 const SUFFIX = '_configs';
 
 /**
- * The first route waits less than Alertmanager's default of 30 s, which would make a new user wonder whether
- * anything works.
+ * The first route has a shorter `group_wait` than Alertmanager's default of 30 s. With the default, a new
+ * user would wonder whether anything works.
  */
 const FIRST_ROUTE = { group_by: ['alertname'], group_wait: '10s' };
 
@@ -52,7 +53,10 @@ export const integrationsOf = (receiver: Json): Integration[] =>
       list(receiver[key]).map((json) => ({ kind: key.slice(0, -SUFFIX.length), json: object(json) })),
     );
 
-/** Alertmanager takes Telegram's chat only as a number, which JavaScript must not round. */
+/**
+ * Converts Telegram's `chat_id` to a bigint. Alertmanager accepts only a number there, and a JavaScript
+ * number might round it.
+ */
 function typed({ kind, json }: Integration): Json {
   const chat = text(json['chat_id']);
   return kind === 'telegram' && /^-?[1-9]\d*$/.test(chat) ? { ...json, chat_id: BigInt(chat) } : json;
@@ -105,7 +109,10 @@ export function withPerson(config: Json, at: number, person: Json): Json {
   return withSchedules(changed, (schedule) => mapped(schedule, 'layers', layer));
 }
 
-/** Changes the route that the indexes in `path` lead to. A last index after the existing routes adds one. */
+/**
+ * Changes the route that the indexes in `path` lead to. If the last index is past the existing routes, a new
+ * route is added.
+ */
 export function withRoute(config: Json, path: number[], change: (route: Json) => Json): Json {
   const below = (route: Json, [at, ...rest]: number[]): Json =>
     at === undefined

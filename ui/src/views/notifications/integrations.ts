@@ -19,7 +19,8 @@ const wide = (label: string, path: string, placeholder = ''): Setting => ({
   isWide: true,
 });
 
-// No field is required, because `global` or a key that ends in `_file` can stand for it. The node says what is missing.
+// The form of each integration. No field is required, because its value may come from `global` or from a key
+// that ends in `_file`. The node reports what is missing.
 export const INTEGRATIONS = new Map<string, { title: string; settings: Setting[] }>(
   Object.entries({
     webhook: {
@@ -66,10 +67,13 @@ export const INTEGRATIONS = new Map<string, { title: string; settings: Setting[]
   } satisfies Record<string, { title: string; settings: Setting[] }>),
 );
 
-/** The fields that are in effect for an integration. Those that it leaves out show what it takes from `global`. */
+/**
+ * Returns the form's fields for an integration. A field that the integration doesn't set shows the value that
+ * it inherits from `global`.
+ */
 export function settingsOf(kind: string, json: Json, global: Json): Setting[] | undefined {
   return INTEGRATIONS.get(kind)?.settings.map((setting) => {
-    // With this key, `routing_key` is not used.
+    // If `service_key` is set, `routing_key` is not used, so the form edits `service_key` instead.
     if (setting.path === 'routing_key' && ('service_key' in json || 'service_key_file' in json))
       return { ...wide('Integration key (Events API v1)', 'service_key'), usual: '' };
     const inherited = global[`${kind === 'email' ? 'smtp' : kind}_${setting.path}`];

@@ -13,7 +13,7 @@ export const OWNER_LINE = '# managed-by: web-ui';
 
 export const withOwnerLine = (text: string) => `${OWNER_LINE}\n${text}`;
 
-/** The text as the API shows it by default. */
+/** Replaces the named masks of secrets with a plain `<secret>`, as the API shows them by default. */
 export const withPlainMasks = (text: string) => text.replace(/<secret>#[0-9a-f]+/g, '<secret>');
 
 export async function fetchConfig(tenant: string, signal?: AbortSignal): Promise<StoredConfig | undefined> {
@@ -44,7 +44,7 @@ interface ConfigInForce {
   fragments?: Fragment[];
 }
 
-/** The role `read` is enough for this. */
+/** Fetches the configuration that is in force. The role `read` is enough for this request. */
 export async function fetchInForce(signal?: AbortSignal): Promise<ConfigInForce> {
   const response = await request('./alertmanager/api/v2/status', { signal });
   return ((await response.json()) as { config: ConfigInForce }).config;
@@ -58,7 +58,10 @@ const bodyOf = ({ text, templates }: ConfigDraft) => ({
 export const saveConfig = (tenant: string, draft: ConfigDraft) =>
   changeAt(draft.base, URL, { method: 'POST', tenant, body: bodyOf(draft) });
 
-/** The lines of the result are those of the draft's text. */
+/**
+ * Checks a draft on the node. The line numbers of the findings refer to the draft's text, without the owner
+ * line.
+ */
 export async function checkConfig(draft: ConfigDraft, signal?: AbortSignal): Promise<Checked> {
   const found = await get<Checked>('notification_check', {}, { method: 'POST', body: bodyOf(draft), signal });
   const shifted = (one: Diagnostic) => ({ ...one, line: Math.max(1, one.line - 1) });

@@ -12,7 +12,7 @@ const PAGE = 20;
 const LINKS = 'on_call/calendar_links';
 
 function Calendar({ name: person, receiver, hasCalendarLink }: OnCallPerson) {
-  // The node returns a link only once.
+  // The link is kept in the state, because the node returns it only once.
   const [link, setLink] = useState<string>();
   const download = () =>
     runAction(async () => {

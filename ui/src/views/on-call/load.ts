@@ -13,7 +13,7 @@ const LATER_DAYS = 365;
 
 export type Schedule = OnCallSchedule;
 
-/** The next two weeks. */
+/** Polls the schedules and overrides of the next two weeks. */
 export const useOnCall = () =>
   usePolled(POLL_MS, 'on call', async (signal) => {
     const response = await request(withParams('on_call', {}), { signal });
@@ -21,7 +21,10 @@ export const useOnCall = () =>
     return { ...data, warnings };
   });
 
-/** Long shifts end after those two weeks, and overrides may start after them. A year is too large to be polled. */
+/**
+ * Loads the schedules of a whole year, because long shifts end after the first two weeks, and overrides may
+ * start after them. The response is too large to be polled.
+ */
 export const useYear = (isWanted: boolean) =>
   useRequest(isWanted ? 'year' : undefined, (signal) =>
     get<OnCall>('on_call', { end: new Date(nodeNow() + LATER_DAYS * DAY_MS).toISOString() }, { signal }),
@@ -29,13 +32,13 @@ export const useYear = (isWanted: boolean) =>
 
 const endMsOf = (schedule: Schedule) => Date.parse(schedule.shifts.at(-1)?.end ?? '');
 
-/** The shifts of a schedule, continued by those of the year. */
+/** Returns the shifts of a schedule, followed by its later shifts from `year`. */
 export function shiftsOfYear(schedule: Schedule, year: OnCall | undefined) {
   const later = year?.schedules.find(({ name }) => name === schedule.name)?.shifts ?? [];
   return [...schedule.shifts, ...later.filter(({ start }) => Date.parse(start) >= endMsOf(schedule))];
 }
 
-/** The overrides of the two weeks, which are polled, and the later ones of the year. */
+/** Returns the polled overrides of the next two weeks, followed by the later overrides from `year`. */
 export function overridesOfYear({ schedules, overrides }: OnCall, year: OnCall | undefined) {
   const endMs = Math.max(...schedules.map(endMsOf));
   const later = year?.overrides.filter(

@@ -9,7 +9,8 @@ const MAX_NAMED = 4;
 export function OnCallNow() {
   const { data, error } = useOnCall();
   const schedules = data?.schedules ?? [];
-  // The list of alerts already asks for a login, and a cluster has no schedules until its upgrade is finalized.
+  // Two errors are not shown: a missing login, which the list of alerts already asks for, and disabled
+  // schedules, which a cluster reports until its upgrade is finalized.
   if (error ? error.needsLogin || error.code === 'disabled' : schedules.length === 0) return null;
   return (
     <p class="on-call-now">

@@ -19,7 +19,10 @@ import { presetsOf, whenText } from './shifts';
 const OVERRIDES_URL = './api/v1/on_call/overrides';
 const PAGE = 20;
 
-/** The person who has the name of the login, or of its mail address before the `@`. */
+/**
+ * Returns the person whose name equals the login's name. If the login is a mail address, the part before the
+ * `@` may match too.
+ */
 function ownPerson(people: string[]): string | undefined {
   const login = caller.get()?.name;
   const own = (login ? withoutKind(login) : ownName()).toLowerCase();
@@ -48,7 +51,8 @@ export function OverrideEditor({ schedule, shifts, people, zone, onClose }: Edit
     if (typeof span === 'string') return;
     const { person, comment } = fields;
     const end = new Date(span.toMs).toISOString();
-    // The node's own "now" puts the person on call at once, even if this clock is slightly ahead.
+    // If the override starts now, no start is sent, so the node uses its own time. The person is then on call
+    // at once, even if this clock is slightly ahead.
     const start = span.fromMs > nodeNow() ? new Date(span.fromMs).toISOString() : undefined;
     const body = { schedule, person, start, end, comment: comment.trim(), by: ownName() };
     runAction(async () => {
@@ -59,7 +63,7 @@ export function OverrideEditor({ schedule, shifts, people, zone, onClose }: Edit
       };
     });
   };
-  // A save that has failed must not be repeated by a later login.
+  // Cancelling clears the outcome, so that a later login doesn't repeat a failed save.
   const cancel = () => {
     outcome.set(undefined);
     onClose();

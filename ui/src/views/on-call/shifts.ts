@@ -14,7 +14,7 @@ const WEEKDAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
 
 export const weekdayOf = (ms: number, zone: Zone) => WEEKDAYS[new Date(wallMs(ms, zone)).getUTCDay()];
 
-/** People plan shifts by the day of the week. */
+/** Formats a time with its day of the week, because people plan shifts by weekday. */
 export function whenText(time: string, zone: Zone): string {
   const ms = Date.parse(time);
   return `${weekdayOf(ms, zone)} ${timeText(ms - (ms % 60e3), zone)}`;

@@ -11,7 +11,7 @@ import { atHour, weekdayOf, whenText } from './shifts';
 
 /** The width of the drawing, in its own units. */
 const WIDTH = 1_000;
-/** A gap of some minutes must be visible too. */
+/** The minimum width of a bar, so that even a gap of a few minutes is visible. */
 const MIN_BAR = 3;
 
 const kindOf = ({ person, override }: Shift) =>
@@ -19,7 +19,7 @@ const kindOf = ({ person, override }: Shift) =>
 
 const columnsIn = (zone: Zone, last: Shift | undefined): Column<Shift>[] => [
   { title: 'From', cell: ({ start }) => whenText(start, zone) },
-  // The last shift is cut where the list ends.
+  // The last shift is cut off at the end of the list, so its real end may be later.
   {
     title: 'Until',
     cell: (shift) => `${whenText(shift.end, zone)}${shift === last ? ' or later' : ''}`,

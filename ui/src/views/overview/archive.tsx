@@ -97,7 +97,7 @@ export function Archive() {
   const { data, error } = usePolled(POLL_MS, 'archive', (signal) =>
     get<ArchiveStatus>('status/archive', {}, { signal }),
   );
-  // The overview itself reports a node that doesn't answer.
+  // An unreachable node (status 0) is not reported here, because the overview already reports it.
   if (error) return error.status === 0 ? null : <ErrorMessage error={error} />;
   if (!data?.isUsed) return null;
   return (

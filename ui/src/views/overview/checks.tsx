@@ -34,7 +34,10 @@ interface Check extends Finding {
   error?: string;
 }
 
-/** An earlier result says nothing about the present, so an error replaces it. */
+/**
+ * Builds a check from the result of a request. An error replaces an earlier result, which may no longer be
+ * true.
+ */
 function check<T>(
   title: string,
   href: string,
@@ -45,7 +48,7 @@ function check<T>(
   return { title, href, ...(data ? judge(data) : { state: 'unknown', value: '…', isLoading: true }) };
 }
 
-/** Returns the finding for `all` things, of which `failed` are in the bad state that `word` names. */
+/** Returns the finding that `failed` out of `all` things are in a bad state. `word` names that state. */
 function share(
   failed: number,
   all: number,
@@ -96,7 +99,7 @@ async function fetchHosts(signal: AbortSignal) {
 
 function judgeCluster({ state, summary }: Health): Finding {
   if (state === 'good') return { state, value: 'healthy' };
-  // The headline has room for one sentence. The cluster's part below has all of them.
+  // The headline has room for only the first sentence. The section about the cluster shows the whole summary.
   const [problem = summary] = summary.split(/(?<=\.) (?=[A-Z\d])/);
   return { state, value: state === 'bad' ? 'failing' : 'degraded', problem };
 }
@@ -130,7 +133,10 @@ function Headline({ checks, hasRules }: { checks: Check[]; hasRules: boolean }) 
   );
 }
 
-/** `cluster` is undefined while it loads, and hidden from a login that may not read it. */
+/**
+ * Shows the headline and the tiles. `cluster` is undefined while it loads, and `hidden` if the login may not
+ * read the cluster's status.
+ */
 export function Checks({ cluster }: { cluster: Health | 'hidden' | undefined }) {
   const counts = useContext(AlertCounts);
   const targets = usePolled(POLL_TARGETS_MS, 'targets', fetchTargets);

@@ -58,7 +58,8 @@ export function Membership() {
   const { data, error } = usePolled(POLL_MS, 'membership', () =>
     get<Status>('status/membership', {}, { signal: AbortSignal.timeout(TIMEOUT_MS) }),
   );
-  // Until an upgrade is finalized, nothing moves. The overview itself reports a node that doesn't answer.
+  // Two errors are not shown. Status 400 means that an upgrade isn't finalized, so nothing moves. Status 0
+  // means an unreachable node, which the overview already reports.
   if (error) return error.status === 400 || error.status === 0 ? null : <ErrorMessage error={error} />;
   if (!data) return null;
   const notices = data.members.flatMap(noticesOf);

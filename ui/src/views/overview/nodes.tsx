@@ -11,7 +11,7 @@ function cores(seen: StatusHistory, node: Node): number | undefined {
   const before = seen.before?.status.nodes.find(({ id }) => id === node.id)?.report;
   if (!before || !node.report || !seen.before) return undefined;
   const used = node.report.cpuSeconds - before.cpuSeconds;
-  // The node has restarted in between, or the status is a cached one.
+  // If the CPU time hasn't grown, the node has restarted or the status is cached, so the usage is unknown.
   return used <= 0 ? undefined : used / ((seen.atMs - seen.before.atMs) / 1e3);
 }
 

@@ -16,7 +16,7 @@ import { urlOf } from '../../url_state';
 
 const POLL_MS = 15_000;
 const MAX_ALERT_NAMES = 5;
-/** The most rows for each other kind of problem. The tiles have the totals. */
+/** The maximum number of rows for each kind of problem other than alerts. The tiles show the totals. */
 const MAX_SHOWN = 3;
 
 interface RowProps {

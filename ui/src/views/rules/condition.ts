@@ -13,7 +13,10 @@ const SET_OPERATOR = /\b(and|or|unless)\b/i;
 const LABEL_LIST = /\b(by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)/gi;
 const COMPARISON = /([<>]=?|[=!]=)(?!=|\s*bool\b)/;
 
-/** The expression without strings, comments, and what is in brackets. `keepsGroups` keeps parentheses that only group. */
+/**
+ * Returns the outline of an expression: its text without strings, comments and the contents of brackets. With
+ * `keepsGroups`, parentheses that only group are kept, with their contents.
+ */
 function outline(expression: string, keepsGroups: boolean): string {
   const hides: boolean[] = [];
   let [kept, previous] = ['', ''];
@@ -37,13 +40,16 @@ function outline(expression: string, keepsGroups: boolean): string {
 const FILTERING = '"';
 
 /**
- * Returns whether an outline without groups filters: it has a comparison, or an operand of a set operator is
- * just a filtering group.
+ * Returns whether an outline without groups filters its result. It does if it has a comparison, or if an
+ * operand of a set operator consists only of `FILTERING`.
  */
 const filters = (flat: string) =>
   COMPARISON.test(flat) || flat.split(SET_OPERATOR).some((operand) => operand.trim() === FILTERING);
 
-/** Whether a query already filters its result by a comparison. One in an operand, as in `a / (b > 0)`, doesn't count. */
+/**
+ * Returns whether a query already filters its result by a comparison. A comparison inside an operand, as in
+ * `a / (b > 0)`, doesn't count.
+ */
 export function hasComparison(query: string): boolean {
   const innermost = /\(([^()]*)\)/;
   let flat = outline(query, true).replaceAll(FILTERING, ' ');
@@ -52,7 +58,10 @@ export function hasComparison(query: string): boolean {
   return filters(flat);
 }
 
-/** The condition that a new rule begins with. A second comparison would make `up == 0` never fire. */
+/**
+ * Returns the condition that a new rule begins with. It adds `> 0` only if the query has no comparison,
+ * because `up == 0 > 0` would never fire.
+ */
 export const suggestedFor = (query: string): Condition => ({
   query,
   operator: hasComparison(query) ? '' : '>',
@@ -61,7 +70,7 @@ export const suggestedFor = (query: string): Condition => ({
 
 export function expressionOf({ query, operator, threshold }: Condition): string {
   if (!operator || !query.trim()) return query;
-  // A comment at the end would swallow what follows it.
+  // Add a line break after a trailing comment, which would otherwise include the text that is appended.
   const closed = /#.*$/.test(query) ? `${query}\n` : query;
   const operand = SET_OPERATOR.test(outline(query, false)) ? `(${closed})` : closed;
   return `${operand}${operand.endsWith('\n') ? '' : ' '}${operator} ${threshold}`;

@@ -97,7 +97,7 @@ function Editor({ draftKey, first, language, isCopy }: EditorProps) {
     setRefusal(undefined);
   };
   const rename = (part: Partial<RuleDraft>) => {
-    // The refusal was about a group of another name or namespace.
+    // Clear the refusal if the group now has another name or namespace, because it no longer applies.
     if (!base && (part.namespace || groupNameOf(part.text ?? text) !== refusal?.name)) setRefusal(undefined);
     change(part);
   };

@@ -19,7 +19,7 @@ import {
 } from './condition';
 import type { Language } from './requests';
 
-/** Labels are completed from the lines of this time. */
+/** Label completion uses the lines of this recent period. */
 const COMPLETION_MS = 3_600e3;
 
 const OPERATORS = Object.entries({
@@ -73,7 +73,8 @@ function ConditionFields({ json, onChange, language, isStored }: RuleProps) {
     );
   });
   const isAlert = !('record' in json);
-  // What is being typed isn't split again, or a comparison would jump from the query to the other fields.
+  // Keep the fields as they are typed. If the expression were split again, a comparison that is typed into
+  // the query would jump to the other fields.
   const [typed, setTyped] = useState<Condition>();
   const whole = { query: expression, operator: '', threshold: '' };
   const condition =

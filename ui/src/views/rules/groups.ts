@@ -12,7 +12,7 @@ export interface Group extends RuleGroup {
   rules: ListedRule[];
   /** The counts cover all rules of the group, whatever the filters. */
   counts: { rules: number; err: number; firing: number; pending: number };
-  /** The evaluations that were due since the last one. */
+  /** The number of evaluations that have been missed since the last one that ran. */
   missed: number;
   /** Whether an evaluation takes longer than the interval, so that the next one is skipped. */
   isSlow: boolean;

@@ -1,4 +1,4 @@
-// Where a rule group comes from. Its namespace tells.
+// Derives from a rule group's namespace where the group comes from.
 
 export const UI_PREFIX = 'ui:';
 

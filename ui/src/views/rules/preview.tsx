@@ -14,7 +14,7 @@ import { type Language, previewGroup } from './requests';
 type Alert = RulePreview['alerts'][number];
 type Notified = RulePreview['notified'][number];
 
-/** The most series that get a lane. The table also lists the alerts of the other series. */
+/** The maximum number of series that get a lane. The table also lists the alerts of the other series. */
 const MAX_LANES = 8;
 const TICKS = [0, 0.25, 0.5, 0.75, 1];
 

@@ -12,7 +12,7 @@ import { count, exactValue, formatValue } from '../../units';
 import { urlOf } from '../../url_state';
 import type { Group, ListedRule } from './groups';
 
-/** The most alerts that are listed for a rule. The Alerts view has the others. */
+/** The maximum number of alerts that are listed for a rule. The Alerts view shows the others. */
 const MAX_ALERTS = 20;
 
 const HEALTH: Record<ListedRule['health'], [State, string]> = {
@@ -33,7 +33,10 @@ function expressionLink({ group, rule }: RuleProps) {
     : { href: urlOf('explore', { q: rule.query }), title: 'Open in Explore' };
 }
 
-/** The list of rules comes without alerts, of which there may be a million. */
+/**
+ * Loads and shows the alerts of one rule. The list of rules is loaded without alerts, because there may be a
+ * million of them.
+ */
 function RuleAlerts({ group, rule, total }: RuleProps & { total: number }) {
   const { data, error } = useApi<RuleGroups>('rules', {
     'file[]': group.file,

@@ -5,7 +5,7 @@ import { FIELDS } from '../../traces/traceql';
 import { formatValue } from '../../units';
 import { urlOf, urlState } from '../../url_state';
 
-/** Names are the sender's, and can have any length. */
+/** Longer names are shortened. The sender chooses the names, so they can have any length. */
 const MAX_NAME_LENGTH = 200;
 
 export function Name({ text }: { text: string }) {

@@ -16,7 +16,7 @@ import { Scatter } from './scatter';
 
 const LIMITS = [50, 200, 1_000] as const;
 const MAX_NAMED_SERVICES = 3;
-/** The most values that fit into a row. */
+/** The maximum number of values that fit into a row. */
 const MAX_VALUES = 12;
 
 /**
@@ -29,7 +29,8 @@ function listedOf(traces: Summary[]): Listed[] {
   const seen = new Map<string, Set<string>>();
   for (const [key, value] of traces.flatMap(({ matched }) => matched.flatMap(({ values }) => values)))
     seen.set(key, (seen.get(key) ?? new Set()).add(value));
-  // A value that is the same in every span mostly repeats a condition, so it is the first to be cut off.
+  // A value that is the same in every span usually just repeats a condition of the query. It is sorted last,
+  // so that it is cut off first.
   const isSame = ([key]: [string, string]) => Number(seen.get(key)?.size === 1);
   const ordered = (span: MatchedSpan) => ({
     ...span,
@@ -166,7 +167,7 @@ export function Results({ query, services }: { query: string; services: Loaded<N
       ...(await searchTraces(query, time, limit, signal)),
       limit,
       range: time,
-      // Without a condition, every span matches.
+      // Matched spans are listed only if the query has a condition, because otherwise every span matches.
       hasMatches: !/^\s*\{\s*\}\s*$/.test(query),
     }),
   );

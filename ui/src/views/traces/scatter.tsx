@@ -13,7 +13,10 @@ import type { Zone } from '../../zone';
 import { millisText, Name, withSearch } from './parts';
 
 const HEIGHT_PX = 180;
-/** The labels of a shorter axis would repeat, because they have whole seconds. */
+/**
+ * The minimum length of the time axis. The labels of a shorter axis would repeat, because they show whole
+ * seconds.
+ */
 const MIN_AXIS_MS = 20e3;
 
 interface ScatterProps {
@@ -26,7 +29,10 @@ interface ScatterProps {
   zone: Zone;
 }
 
-/** The axis leaves out the time that the search hasn't reached, which would seem to have no traces. */
+/**
+ * Returns the range of the time axis. It leaves out the time that the search hasn't reached, which would
+ * wrongly appear to have no traces.
+ */
 function axisOf(traces: Summary[], range: Span | undefined): Span {
   const times = [...traces.map(({ startMs }) => startMs), ...(range ? [range.fromMs, range.toMs] : [])];
   const [fromMs, toMs] = [Math.min(...times), Math.max(...times)];
@@ -34,7 +40,10 @@ function axisOf(traces: Summary[], range: Span | undefined): Span {
   return { fromMs: fromMs - room, toMs: toMs + room };
 }
 
-/** The dots are links, so they are elements. `selected` is the trace at the keyboard's cursor. */
+/**
+ * Draws the dots as elements instead of on the canvas, because they are links. `selected` is the trace at the
+ * keyboard's cursor.
+ */
 function Dots(props: { traces: Summary[]; area: Area; selected: Summary | undefined; zone: Zone }) {
   const { traces, area, selected, zone } = props;
   const [pointedId, point] = useState<string>();
@@ -51,7 +60,8 @@ function Dots(props: { traces: Summary[]; area: Area; selected: Summary | undefi
       };
       return <a key={trace.id} href={withSearch({ trace: trace.id })} tabIndex={-1} {...dot} />;
     });
-    // New traces get new axes, and must not be placed by the old ones.
+    // The dots depend only on `area`. New traces cause new axes, and must not be positioned on the old axes
+    // in the meantime.
   }, [area]);
   return (
     <>
@@ -85,7 +95,8 @@ export function Scatter({ traces, range, zone }: ScatterProps) {
     };
     return { inOrder, picture, span: axisOf(traces, range) };
   }, [traces]);
-  // A pointer selects a trace only by its dot.
+  // Returns the trace at the keyboard's cursor. The pointer's cursor selects nothing, because the pointer
+  // uses the dots directly.
   const traceAt = (cursor?: Cursor) =>
     cursor && cursor.share === undefined ? inOrder[cursor.stop] : undefined;
   const open = (trace?: Summary) => trace && navigate(withSearch({ trace: trace.id }));

@@ -14,7 +14,7 @@ import { navigate, now, setParams, urlOf, useUrlState } from '../../url_state';
 import { withSearch } from './parts';
 import { Results } from './results';
 
-/** The most names that are offered. Further names can be searched for with TraceQL. */
+/** The maximum number of names that are offered. Further names can be searched for with TraceQL. */
 const MAX_OPTIONS = 2_000;
 
 const formOf = (value: (field: string) => string | null) =>
@@ -122,7 +122,8 @@ export function TraceSearch() {
   const executed = formOf((field) => (q ? '' : params.get(field)));
   const [draft, setDraft] = useState({ form: executed, q });
   useLayoutEffect(() => setDraft({ form: executed, q }), [JSON.stringify([executed, q])]);
-  // A metrics query finds no traces. Explore draws it, and Back then leads to the search before it.
+  // A metrics query finds no traces, so it is opened in Explore. The history entry is replaced, so that Back
+  // leads to the previous search.
   const isMetrics = isTraceMetrics(q ?? '');
   useLayoutEffect(() => {
     if (isMetrics) navigate(urlOf('explore', { q }), { replace: true });

@@ -45,7 +45,8 @@ const errorsText = ({ errorRatio }: Traffic) =>
 function linesOf({ traffic, work }: Service): string[] {
   if (!traffic)
     return work ? [rateText(work.perSecond).replace('/', ' spans/'), errorsText(work)] : ['sends no spans'];
-  // Requests that succeed must not hide jobs that fail.
+  // Show the errors of the service's internal work if they are worse than those of its requests, so that
+  // successful requests don't hide failing jobs.
   const isWorse =
     work && work.errorRatio > 0 && !isFailing(traffic) && (isFailing(work) || !traffic.errorRatio);
   return [loadText(traffic), isWorse ? `${ratioText(work.errorRatio)} internal errors` : errorsText(traffic)];
@@ -67,7 +68,7 @@ const loop = ({ x, y }: Point) => `M${x + BOX.width - 48} ${y}c0 -22 28 -22 28 0
 
 function searchFor({ name, hasSpans, traffic }: Service): Record<string, string> {
   if (hasSpans) return { service: name };
-  // A client without spans, such as a user, appears in no span.
+  // A client that sends no spans, such as a user, isn't named in any span, so there is nothing to search for.
   return traffic ? { q: callsTo(name) } : {};
 }
 

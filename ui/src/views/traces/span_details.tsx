@@ -156,7 +156,7 @@ function LinesLink({ span: { id, service, startUnixNs, durationNs } }: { span: S
 function Failure({ span }: { span: Span }) {
   const { type, message } = exceptionOf(span);
   const status = span.otlp.status?.message ?? '';
-  // SDKs often make the status message from the exception.
+  // SDKs often derive the status message from the exception. Such a message is not shown twice.
   const isRepeated = status === type || status === message || status === `${type}: ${message}`;
   const messages = [message, isRepeated ? '' : status].filter(Boolean);
   return (

@@ -84,7 +84,7 @@ function Legend({ colours }: { colours: Map<string, string> }) {
   );
 }
 
-/** The rows that are open, and the selected one, which the URL holds. */
+/** Tracks which rows are open, and which row is selected. The selection is stored in the URL. */
 function useRows(tree: Tree) {
   const [selected, select] = useDebouncedParam('span');
   const [toggled, setToggled] = useState<Toggled>(new Set());
@@ -98,7 +98,7 @@ function useRows(tree: Tree) {
     const next = new Set(toggled);
     if (!next.delete(key)) next.add(key);
     setToggled(next);
-    // The selection must not disappear with the rows below this one.
+    // Select the toggled row, because closing it could otherwise hide the selected row.
     select(key);
   };
   return { rows, index, selected: tree.byKey.get(selected), select, toggle };

@@ -168,7 +168,8 @@ function handleKey(event: KeyboardEvent, { rows, index, zoom, onSelect, onToggle
 function Axis({ view: { start, end } }: { view: Interval }) {
   const ticks = [start, (start + end) / 2, end];
   const inSeconds = ticks.map((ns) => ns / 1e9);
-  // The ends of a deep zoom differ only in their last digits.
+  // When the view is zoomed far in, its start and end differ only in their last digits, so the labels get as
+  // many digits as they need.
   const [first, middle, last] = end < 1e3 ? ticks.map(nanosText) : tickTexts(inSeconds, 'seconds');
   return (
     <span class="axis">

@@ -13,7 +13,10 @@ const MIN_DRAG_PX = 6;
 
 export type Zoom = ReturnType<typeof useZoom>;
 
-/** The view, which the URL holds, and the ways to change it. `row` is the selected one. */
+/**
+ * Returns the visible part of the trace, which is stored in the URL, and the functions that change it. `row`
+ * is the selected row.
+ */
 export function useZoom(durationNs: number, row: Row | undefined) {
   const [text, setText] = useDebouncedParam('zoom');
   const view = useMemo(() => viewOf(text, durationNs), [text, durationNs]);
@@ -80,7 +83,7 @@ export function useDrag({ showPart }: Zoom) {
     drag.current = timeline && button === 0 ? { timeline, x: clientX } : undefined;
   };
   const onPointerMove = (event: PointerEvent) => {
-    // The button was released outside before the pointer was captured.
+    // Cancel the drag if the button was released outside the element before the pointer was captured.
     if (event.buttons === 0) return onPointerCancel();
     const [part, box] = [dragged(event), event.currentTarget as Element];
     // Capturing the pointer keeps the end of a drag from being a click on a row.
