@@ -6,22 +6,23 @@ set -euo pipefail
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$HOME/.cache/quorate/target}"
 held=$("$here/machine.sh" compilers)
-# The variable would override `jobs` in the user's configuration of Cargo, so it is set only where memory is short.
+# CARGO_BUILD_JOBS overrides `jobs` in the user's Cargo configuration, so it is set only if memory is short.
 ((held >= $("$here/machine.sh" cores))) || export CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$held}"
-# Cargo doesn't watch these two variables, so a plain `cargo` can go on with what is built here.
+# Changing these two variables doesn't make Cargo rebuild, so a plain `cargo` can reuse what is built here.
 PATH="$here/compilers:$PATH"
 export RUSTC_WRAPPER="${RUSTC_WRAPPER:-rustc-wrapper}"
 
 manifest=$(cargo locate-project --workspace --message-format plain 2>/dev/null) || exec cargo "$@"
 checkout=${manifest%/*}
 
-# The packages whose sources are in the checkout. Cargo.lock gives all others a source.
+# Prints the packages whose sources are in the checkout. They are the ones without a `source` in Cargo.lock.
 own_packages() {
     awk -v RS= -F '"' '/^\[\[package\]\]/ && !/\nsource = / { print $2 }' "$checkout/Cargo.lock"
 }
 
-# Cargo knows a source by its path within the checkout and by its time, so it would take what another checkout has built
-# for this one's. Dependencies stay built.
+# Removes the workspace's packages that another checkout has built, and keeps the dependencies. Cargo identifies a
+# source file by its relative path and its modification time, so it would otherwise reuse the other checkout's
+# artifacts.
 remove_other_build() {
     [[ -e $checkout/Cargo.lock ]] || cargo generate-lockfile --quiet
     local packages host
@@ -33,14 +34,16 @@ remove_other_build() {
 
 "$here/claim-target.sh"
 owner=$CARGO_TARGET_DIR/checkout
-# A checkout that replaces another one at the same path can have older files, so its inode and its birth count too.
+# A checkout that replaces another one at the same path can have older files, so the identity also includes the
+# directory's inode and creation time.
 identity=$(stat --format '%n %i %W' -- "$checkout")
 
 is_owner() {
     [[ "$(cat "$owner")" == "$identity" ]]
 }
 
-# Commands of the owner share a lock on that file. Another checkout needs the lock for itself to become the owner.
+# Commands of the checkout that owns the target directory hold a shared lock on the file $owner. Another checkout needs
+# the exclusive lock to become the owner.
 exec {lock}>>"$owner"
 while flock --shared "$lock" && ! is_owner; do
     if ! flock --exclusive --nonblock "$lock"; then
@@ -51,8 +54,8 @@ while flock --shared "$lock" && ! is_owner; do
     printf '%s\n' "$identity" >"$owner"
 done
 
-# Ends this script with Cargo's status. Cargo doesn't inherit the lock, because a server that it starts would keep it.
-# If this script is killed, the lock is gone, so Cargo has to end too.
+# Runs Cargo, and exits with its status. Cargo doesn't inherit the lock, because a server that Cargo starts would keep
+# holding it. Killing this script releases the lock, so Cargo is then terminated too.
 end_with_cargo() {
     setpriv --pdeathsig TERM cargo "$@" {lock}>&-
     exit
@@ -67,7 +70,8 @@ case "${QUORATE_OPTIMISE:-1}" in
         ;;
 esac
 
-# Cargo's profiles have no pattern for the members of a workspace. What is built this way is kept beside the rest.
+# Cargo's profiles have no wildcard for the members of a workspace, so this file lists each member. The unoptimised
+# artifacts are kept beside the optimised ones.
 config="$CARGO_TARGET_DIR/unoptimised.toml"
 own_packages | sed -n 's/^quorate-.*/profile.dev.package.& = { opt-level = 0, codegen-units = 256, incremental = true }/p' >"$config.$$"
 mv "$config.$$" "$config"

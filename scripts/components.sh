@@ -14,7 +14,8 @@ list=$(realpath "$1")
 licences=$(realpath "$2")
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# Our own crates have a path after their version. Macros and build scripts leave no code in the program.
+# This leaves out our own crates, which have a path after their version. It also leaves out macros and build scripts,
+# which put no code into the program.
 crates=$(cargo tree --locked --package quorate-node --edges normal,no-proc-macro --prefix none --no-dedupe \
     --format '{p}|{l}' | sed -n 's/^\([^ ]*\) v\([^ |]*\)|\(.*\)/\1\t\2\t\3/p' | LC_ALL=C sort -u)
 {
@@ -27,7 +28,7 @@ crates=$(cargo tree --locked --package quorate-node --edges normal,no-proc-macro
 {
     while IFS=$'\t' read -r name version licence; do
         printf '%s %s (%s)\n\n' "$name" "$version" "$licence"
-        # A crate that wraps a library, such as RocksDB, has that library's texts one folder down.
+        # A crate that wraps a library, such as RocksDB, has that library's licence texts one folder down.
         find "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/"$name-$version" -maxdepth 2 -type f \
             \( -iname 'licen[cs]e*' -o -iname 'copying*' -o -iname 'notice*' \) ! -name '*.rs' -print0 |
             LC_ALL=C sort -z | xargs -0 -r cat

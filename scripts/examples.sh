@@ -26,7 +26,7 @@ lint "${programs[@]}"
 PYTHONPATH="$packages" python3 -m mypy --strict --no-error-summary --cache-dir "$packages/.mypy_cache" "${programs[@]}"
 
 if [[ $example == traces ]]; then
-    # Its libraries are Debian's, from scripts/setup.sh.
+    # The libraries of plot.py are Debian's packages, which scripts/setup.sh installs.
     plot=../../python/plot.py
     lint "$plot"
     mkdir -p "$packages/.stubs"

@@ -3,14 +3,16 @@
 # machine. Once RocksDB is compiled, it says nothing and takes no time.
 set -euo pipefail
 
-# These figures belong together. Measure them on one machine, as docs/internals/adr/0002-one-optimised-profile.md says.
+# The following figures belong together. Measure them on one machine, as
+# docs/internals/adr/0002-one-optimised-profile.md says.
+#
 # The CPU time of a first `make build`.
 readonly BUILD_CPU_S=2900
-# The longest chain of crates that wait for each other, which more cores don't shorten.
+# The duration of the build's critical path: the longest chain of dependent crates. More cores don't shorten it.
 readonly CHAIN_S=290
 # The usual CPU time of `probe_ms`. It varies by a fifth from call to call, and so does the estimate.
 readonly PROBE_MS=1200
-# What the build and the sources of its dependencies take on disk.
+# The disk space that the build and the sources of its dependencies need.
 readonly DISK_MIB=3000
 
 here=$(dirname "${BASH_SOURCE[0]}")
@@ -25,7 +27,7 @@ refuse() {
 check_disk() {
     local free_mib used_mib=0
     free_mib=$(df --output=avail --block-size=1M -- "$target" | tail -n 1 | tr -d " ")
-    # A build that was stopped has written some of its files.
+    # An interrupted build has already written some of its files, so their size counts as available space.
     [[ ! -d $target/debug ]] || used_mib=$(du --summarize --block-size=1M -- "$target/debug" | cut -f1)
     ((free_mib + used_mib >= DISK_MIB)) ||
         refuse "The build needs $DISK_MIB MiB of disk in $target, and $free_mib MiB are free. Free some, or set CARGO_TARGET_DIR to a new folder on another disk."

@@ -12,7 +12,7 @@ declare -A programs=([ingest]=quorate-fuzz [alerting]=quorate-alerting-fuzz [que
 host="$(rustc --print host-tuple)"
 
 build() {
-    # With a target named, build scripts don't get the flags.
+    # The build passes --target, so that these flags don't apply to build scripts.
     local flags="-Cpasses=sancov-module" flag
     for flag in level=4 inline-8bit-counters pc-table trace-compares; do
         flags+=" -Cllvm-args=-sanitizer-coverage-$flag"
@@ -48,7 +48,7 @@ for seeds in "${all_seeds[@]}"; do
     mkdir -p "$out/corpus/$target"
     log="$out/$target.log"
     TIMEFORMAT="cpu: %0U s"
-    # The stack is that of a node's threads.
+    # The stack is limited to the stack size of a node's threads.
     if (ulimit -s 2048 && time TARGET="$target" "$fuzzer" -max_total_time="$seconds" -max_len=32768 \
         -len_control=20 -timeout="${FUZZ_TIMEOUT_S:-10}" -rss_limit_mb=2048 -report_slow_units=3600 \
         -artifact_prefix="$seeds/" "$out/corpus/$target" "$seeds") 2>"$log"; then

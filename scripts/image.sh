@@ -31,7 +31,7 @@ put() { # put MODE FILE PATH
 strip -o "$root/usr/bin/quorate" "$binary"
 chmod 755 "$root/usr/bin/quorate"
 libraries=$(ldd "$binary" | grep -o '/[^ ]*')
-# Before version 2.34, glibc loads these to resolve names.
+# Before version 2.34, glibc loads the following libraries at run time to resolve host names.
 libc=$(grep '/libc\.so' <<<"$libraries")
 for library in $libraries "${libc%/*}"/lib{nss_dns,nss_files,resolv}.so.2; do
     [[ ! -e $library ]] || put 755 "$library" "$library"

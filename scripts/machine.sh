@@ -9,11 +9,11 @@ set -euo pipefail
 
 # The memory of the largest compiler process of a build, with a margin.
 readonly JOB_MIB=2200
-# Tests give both a folder of their own.
+# Tests set these two variables to folders of their own.
 proc=${QUORATE_PROC:-/proc}
 cgroups=${QUORATE_CGROUPS:-/sys/fs/cgroup}
 
-# Prints the folders of this process's cgroup and of those above it, for one controller in both versions of cgroups.
+# Prints the folders of this process's cgroup and of its ancestors, for one controller. Works with cgroups v1 and v2.
 cgroup_folders() {
     local controllers path root
     while IFS=: read -r _ controllers path; do
@@ -48,7 +48,7 @@ memory_mib() {
 
 cores() {
     local cores folder quota period allowed
-    # nproc would report these variables in place of the cores.
+    # If these variables are set, nproc prints their value instead of the number of cores.
     unset OMP_NUM_THREADS OMP_THREAD_LIMIT
     cores=$(nproc)
     while read -r folder; do

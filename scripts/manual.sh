@@ -13,7 +13,7 @@ mkdir -p "$1"
 out=$(realpath "$1")
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# Running the examples leaves packages and tokens in their folders.
+# Running the examples leaves packages and tokens in their folders, so such files are excluded.
 tar --create --exclude={node_modules,.venv,__pycache__,'*.token','*.log'} --mode=go=u-w \
     LICENSE README.md CHANGELOG.md docs deploy examples client/examples proto/proto node/features/dashboards/format/settings.json |
     tar --extract --no-same-owner --directory "$out"

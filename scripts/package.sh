@@ -35,10 +35,11 @@ put 755 "$binary" usr/bin/quorate
 put 644 deploy/systemd/quorate.service usr/lib/systemd/system/quorate.service
 put 644 deploy/systemd/quorate-agent.service usr/lib/systemd/system/quorate-agent.service
 put 644 deploy/debian/quorate.yaml etc/quorate/quorate.yaml
-# The standard alerts link to its runbooks.
+# The manual is packaged because the standard alerts link to its runbooks.
 doc=$root/usr/share/doc/quorate
 scripts/manual.sh "$doc"
-# Users' configurations name these files under examples/. Unlike symbolic links, hard links can be copied elsewhere.
+# Users' configurations refer to these files under examples/. They are hard links, because symbolic links would break
+# when they are copied elsewhere.
 mkdir "$doc"/examples/{rules,dashboards}
 for example in deploy/{quorate.example.yaml,prometheus.yml,alerts.yml,alertmanager.yml} $(scripts/standard-examples.sh); do
     ln "$doc/$example" "$doc/examples/${example#deploy/}"
@@ -49,12 +50,12 @@ completions bash usr/share/bash-completion/completions/quorate
 completions zsh usr/share/zsh/vendor-completions/_quorate
 completions fish usr/share/fish/vendor_completions.d/quorate.fish
 
-# The newest version of a library's symbols that the binary needs.
+# Prints the newest symbol version that the binary needs from a library.
 needs() { # needs PREFIX
     objdump -T "$binary" | grep -o "$1_[0-9.]*" | cut -d_ -f2 | sort -V | tail -n1
 }
 libraries="libc6 (>= $(needs GLIBC)), libgcc-s1"
-# The binary of a release has the C++ library built in.
+# A release binary links the C++ library statically, and then doesn't depend on its package.
 [[ $(objdump -p "$binary") != *libstdc++.so* ]] || libraries+=", libstdc++6"
 size=$(du -sk "$root" | cut -f1)
 for script in postinst prerm postrm; do

@@ -14,7 +14,7 @@ problems=()
 for library in $(awk '$1 == "NEEDED" { print $2 }' <<<"$headers"); do
     [[ $library =~ ^(libc\.so\.6|libm\.so\.6|libgcc_s\.so\.1|libstdc\+\+\.so\.6|ld-linux.*)$ ]] || problems+=("$library")
 done
-# RHEL 9 has the oldest of each.
+# These are the versions of RHEL 9, which has the oldest libraries of the supported systems.
 for newest in GLIBC_2.34 GLIBCXX_3.4.29 CXXABI_1.3.13 GCC_7.0.0; do
     for version in $(grep -o "\\b${newest%_*}_[A-Z0-9_.]*" <<<"$headers" | sort -u); do
         [[ $(printf '%s\n' "$version" "$newest" | sort -V | tail -n1) == "$newest" ]] || problems+=("$version")

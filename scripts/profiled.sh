@@ -20,12 +20,12 @@ if [[ "$("$profdata" --version 2>/dev/null)" != *"version $llvm."* ]]; then
     exit 1
 fi
 
-# The first program links the RocksDB of the usual build.
+# The instrumented program links the RocksDB of the usual build.
 rocksdb="$(scripts/cargo.sh build --locked --workspace --bin bench \
     --message-format json-render-diagnostics | sed -n 's/.*"out_dir":"\([^"]*librocksdb-sys-[^"]*\)".*/\1/p')"
 
-# The usual build optimises some crates little, to be done sooner. Both programs need the same settings, because the
-# names of their functions depend on them.
+# The usual build saves time by barely optimising some crates, so their levels are raised here. The instrumented program
+# and the final one need the same settings, because the symbol names of their functions depend on the settings.
 settings="$out/settings.toml"
 CARGO_TARGET_DIR="$out" scripts/claim-target.sh
 {
@@ -33,18 +33,19 @@ CARGO_TARGET_DIR="$out" scripts/claim-target.sh
     sed -n '/^quorate-node\./d; s/^\([a-z0-9_-]*\)\.opt-level = 0$/\1.opt-level = "s"/p' Cargo.toml
     echo 'clap_builder = { opt-level = "s", debug-assertions = false }'
     printf '%s.opt-level = 2\n' librocksdb-sys aws-lc-sys
-    # Link-time optimisation runs at the level of the program's own crate.
+    # Link-time optimisation uses the optimisation level of the program's own crate.
     echo 'quorate-node.opt-level = 3'
 } >"$settings"
 
 build() { # build FLAGS_OF_ALL_CRATES FLAG_OF_THE_PROGRAM...
-    # With a target named, build scripts don't get the flags.
+    # The build passes --target, so that the flags don't apply to build scripts.
     CARGO_TARGET_DIR="$out" QUORATE_OPTIMISE=1 \
         scripts/cargo.sh rustc --locked --package quorate-node --bin quorate --target "$host" \
         --config "$settings" --config "target.$host.rustflags=[$1]" -- "${@:2}" >&2
 }
 
-# Counters keep all functions alive, also those that call what scripts/compilers/c++ leaves out of RocksDB.
+# The profiling counters keep the linker from discarding any function, including those that call code which
+# scripts/compilers/c++ leaves out of RocksDB. The linker options avoid the undefined symbols that would result.
 ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR="$rocksdb" build '"-Cprofile-generate"' \
     -C link-arg=-Wl,--gc-sections -C link-arg=-Wl,-z,nostart-stop-gc \
     -C link-arg=-Wl,--defsym=_ZN7rocksdb12BackupEngine4OpenERKNS_19BackupEngineOptionsEPNS_3EnvEPPS0_=0
@@ -69,9 +70,9 @@ if [[ ! "$profile" -nt "$built" ]]; then
     train logs --lines 200000 --seconds 0
     train traces --spans 200000 --seconds 0
     train backup --megabytes 50 --hours 0
-    # Code that no benchmark runs counts as cold, and is made small instead of fast.
+    # Code that no benchmark runs counts as cold, and is optimised for size instead of speed.
     "$profdata" merge --output "$counts/merged" "$counts"/*.profraw
-    # Without the servers' counts, the build would succeed and make a slow program.
+    # Check that the profile includes the servers. Otherwise the build would succeed, but produce a slow program.
     if [[ "$("$profdata" show --covered "$counts/merged")" != *quorate_raft_log* ]]; then
         echo "The benchmarks have left no counts of a server. Check that it writes them when it stops." >&2
         exit 1
@@ -79,12 +80,13 @@ if [[ ! "$profile" -nt "$built" ]]; then
     mv "$counts/merged" "$profile"
 fi
 
-# The C++ library of older systems lacks what this machine's compiler uses. The linker takes the first one that it finds.
+# The C++ library of older systems lacks symbols that this machine's compiler uses, so it is linked statically. The
+# linker takes the first libstdc++ that it finds, which is the one in this folder.
 mkdir -p "$out/static"
 ln -sf "$(c++ -print-file-name=libstdc++.a)" "$out/static/"
 cc -O2 -fPIC -c scripts/compilers/arc4random.c -o "$out/static/arc4random.o"
-# Machine code is made only once, for the whole program. Each crate has its own copies of generic functions, so identical
-# ones are merged. Functions that run often lie together, in few pages.
+# Machine code is generated only once, for the whole program. Each crate has its own copies of generic functions, so the
+# linker merges identical functions. It also places hot functions together, in few pages.
 layout=(-C link-arg=-Wl,-z,keep-text-section-prefix -C link-arg=-Wl,--icf=all)
 # Only LLD has these options, and rustc uses it only on x86-64.
 [[ $host == x86_64-* ]] || layout=()

@@ -19,5 +19,5 @@ unfinished=$(mktemp --directory "$packages.XXXXXX")
 trap 'rm -rf -- "$unfinished"' EXIT
 python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-deps --no-compile \
     --target "$unfinished" "${requirements[@]}" >&2
-# Another run may have been faster.
+# If a concurrent run has created the folder first, the move fails and that folder is used.
 mv --no-target-directory "$unfinished" "$packages" || [[ -d "$packages" ]]

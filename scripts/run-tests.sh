@@ -7,6 +7,7 @@ cargo=$(dirname "${BASH_SOURCE[0]}")/cargo.sh
 if command -v cargo-nextest >/dev/null; then
     exec "$cargo" nextest run --locked --workspace --tests "$@"
 fi
-# Cargo knows nothing of .config/nextest.toml, and would start as many clusters at once as there are cores.
+# `cargo test` ignores .config/nextest.toml. Without this limit, it would start as many clusters at once as there are
+# cores.
 export RUST_TEST_THREADS="${RUST_TEST_THREADS:-2}"
 exec "$cargo" test --locked --workspace --tests "$@"

@@ -33,8 +33,8 @@ want_library() { # want_library FILE PACKAGE: only Debian and its derivatives sp
     [[ ! -e /etc/debian_version ]] || compgen -G "/usr/lib/*/$1" >/dev/null || want "$1" "$2"
 }
 
-# RocksDB's bindings are generated from its headers: that takes libclang and the headers that come with
-# the compiler (stddef.h and such). LIBCLANG_PATH, if set, is trusted.
+# RocksDB's bindings are generated from its headers. That requires libclang and the compiler's own headers, such as
+# stddef.h. If LIBCLANG_PATH is set, both are assumed to be present.
 have_libclang() {
     [[ -n "${LIBCLANG_PATH:-}" ]] && return
     compgen -G '/usr/lib/llvm-*/lib/libclang*.so*' >/dev/null ||
@@ -45,13 +45,14 @@ have_libclang() {
         compgen -G '/usr/lib*/clang/*/include/stddef.h' >/dev/null
 }
 
-# Cargo checks crates.io's certificate.
+# Cargo needs CA certificates to verify the certificate of crates.io.
 have_certificates() {
     [[ -n "${SSL_CERT_FILE:-}${CARGO_HTTP_CAINFO:-}" || -s /etc/ssl/certs/ca-certificates.crt ]] ||
         [[ -s /etc/pki/tls/certs/ca-bundle.crt || -s /etc/ssl/ca-bundle.pem || -s /etc/ssl/cert.pem ]]
 }
 
-# The toolchain comes from rustup, or wherever it came from: distributions' own are mostly too old.
+# Checks the version of Rust. This script doesn't install Rust, because the packages of distributions are mostly too
+# old.
 check_rust() {
     local wanted have
     wanted=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
@@ -80,8 +81,8 @@ give_up() {
     exit 1
 }
 
-# dpkg asks this file whether a package may start its service; 101 is no. One that is there already, in
-# containers mostly, is left as it is.
+# dpkg runs this file to ask whether a package may start its service, and the exit status 101 means no. If the file
+# already exists, as it often does in containers, it is left unchanged.
 readonly policy=/usr/sbin/policy-rc.d
 forbid_services() {
     [[ -e $policy ]] && return
@@ -90,7 +91,7 @@ forbid_services() {
     as_root chmod 755 "$policy"
 }
 
-# What `systemctl disable` does, also where there is no systemctl.
+# Does what `systemctl disable` does, but also works without systemctl.
 keep_from_starting() {
     local name
     for name; do as_root rm -f /etc/systemd/system/*.target.wants/"$name".{service,socket,timer}; done
@@ -107,8 +108,8 @@ install_packages() {
     forbid_services
     local log apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300)
     log=$(mktemp)
-    # Where an installation was killed, apt refuses until dpkg has finished it. A person can read that
-    # error and decide; in CI the script has to.
+    # After an installation was killed, apt refuses to run until dpkg has finished that installation. A person can read
+    # the error and decide what to do. In CI, the script runs dpkg itself.
     if [[ -n "${CI:-}" ]]; then
         as_root env DEBIAN_FRONTEND=noninteractive dpkg --configure -a >>"$log" 2>&1 ||
             echo "dpkg can't finish an interrupted installation; trying without." >&2
@@ -167,7 +168,7 @@ if [[ $need == example || $need == test || $need == bench ]]; then
     # examples/shop and the clients in some tests need packages from PyPI.
     want python3 python3
     want pip3 python3-pip
-    # The shop's faults are switched with curl, and the runbooks call the admin API with it.
+    # curl turns the shop's faults on and off, and the runbooks use it to call the admin API.
     want curl curl
 fi
 if [[ $need == test || $need == bench ]]; then
@@ -175,19 +176,20 @@ if [[ $need == test || $need == bench ]]; then
     want prometheus-node-exporter prometheus-node-exporter
     # Tests call our Alertmanager API with amtool.
     want amtool prometheus-alertmanager
-    # Agents that push. collectd only suggests what its write_http needs. From Debian 13 on, the sender has a package.
+    # These are agents that push metrics. The package of collectd only suggests the libraries that its plugin write_http
+    # needs, so they are listed here. From Debian 13 on, zabbix_sender has a package of its own.
     want /usr/sbin/collectd collectd-core
     want_library libyajl.so.2 libyajl2
     want_library libcurl-gnutls.so.4 libcurl3-gnutls
     want carbon-c-relay carbon-c-relay
     want /usr/sbin/zabbix_agentd zabbix-agent
     grep -qs '^12' /etc/debian_version || want zabbix_sender zabbix-sender
-    # Notifications go to a real mail server.
+    # Tests send notifications to a real mail server.
     /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || {
         missing+=(aiosmtpd)
         packages+=(python3-aiosmtpd)
     }
-    # examples/python/plot.py needs these. Importing them would take a second.
+    # examples/python/plot.py needs these modules. The check doesn't import them, because that would take a second.
     for module in grpc:grpcio google.protobuf:protobuf pandas:pandas matplotlib:matplotlib; do
         /usr/bin/python3 -c "import importlib.util as u; assert u.find_spec('${module%:*}')" 2>/dev/null || {
             missing+=("${module#*:}")
@@ -195,20 +197,21 @@ if [[ $need == test || $need == bench ]]; then
         }
     done
     want protoc protobuf-compiler
-    # Nodes without a namespace of their own get wrong clocks from it.
+    # Tests use libfaketime to skew the clocks of nodes that don't run in a namespace of their own.
     want_library faketime/libfaketimeMT.so.1 libfaketime
     # The web UI is tested in a browser.
     want chromium-headless-shell chromium-headless-shell
-    # Debian's Node.js is too old for the tests. scripts/node.sh uses its npm to install a newer one.
+    # Debian's Node.js is too old for the tests. scripts/node.sh uses Debian's npm to install a newer Node.js.
     want node nodejs
     want npm npm
     want chromium chromium
     want /usr/sbin/nginx nginx-light
-    # It checks the unit in deploy.
+    # systemd-analyze checks the systemd unit in deploy/.
     want systemd-analyze systemd
-    # Tests verify our signatures with it.
+    # Tests verify our signatures with openssl.
     want openssl openssl
-    # Nodes in network namespaces with disks of their own, see jepsen-like-tests/src/testbed.
+    # Tests need these tools to run nodes in network namespaces with disks of their own. See
+    # jepsen-like-tests/src/testbed.
     want ip iproute2
     want nft nftables
     want mkfs.ext4 e2fsprogs

@@ -39,7 +39,7 @@ check_programs() {
 
 enter() {
     local name pid
-    # The pid may belong to another process by now, but that one isn't in the cluster's control group.
+    # The pid may have been reused by another process, so check that the process is in the cluster's control group.
     [[ -s $dir/cluster/process && -e $dir/cluster/environment ]] && read -r name pid <"$dir/cluster/process" &&
         grep -qs "/$name" "/proc/$pid/cgroup" || fail "no cluster is ready in $dir."
     join_control_groups_of "$pid"
@@ -59,13 +59,14 @@ run() {
     mkdir -p "$dir/logs" "$dir/cluster"
     chmod 700 "$dir/cluster"
 
-    # The cleaner waits for the end of a pipe, in a session of its own, so it also acts after a SIGKILL of this script.
+    # The cleaner runs in a session of its own and waits for a pipe to close. So it removes the control groups even if
+    # this script is killed with SIGKILL.
     exec {alive}> >(exec setsid bash -c 'source "$0"; read -r; remove_control_groups "$@"' \
         "$parts/control-groups.sh" "${groups[@]}" >"$dir/logs/cleaner.log" 2>&1)
     cleaner=$!
     create_control_groups "${groups[@]}"
-    # When the first process of a PID namespace ends, the kernel kills all others. Only that process joins the control
-    # groups, because version 2 allows none to stay in their root.
+    # When the first process of a PID namespace ends, the kernel kills all others. Only that first process joins the
+    # control groups, because cgroups v2 allows no process to stay in the root of the cluster's groups.
     local join='while read -r group; do echo $$ >"$group/cgroup.procs"; done <"$0"; exec unshare --cgroup "$@"'
     printf '%s\n' "${groups[@]}" >"$dir/cluster/control-groups"
     env --default-signal=INT,QUIT setpriv --pdeathsig KILL \

@@ -11,7 +11,8 @@ what="${1:-}"
 
 PATH="${CARGO_TARGET_DIR:-$HOME/.cache/quorate/target}/node-26/bin:$PATH"
 if ! ../scripts/node.sh; then
-    # Like other checks whose tool is missing, this one is skipped unless CI or QUORATE_TEST_REQUIRE forbids that.
+    # If Node.js is missing, the check is skipped, like other checks whose tool is missing. It fails instead if CI or
+    # QUORATE_TEST_REQUIRE is set, or if a build was requested.
     [[ -z "${CI:-}" && "${QUORATE_TEST_REQUIRE:-0}" != 1 && "$what" != build ]] || exit 1
     echo "SKIPPED: $what of the web UI" >&2
     exit 0

@@ -19,14 +19,14 @@ scratch=$(mktemp --directory "$directory.XXXXXX")
 trap 'rm -rf -- "$scratch"' EXIT
 cd "$scratch"
 mkdir -p lists/partial cache/archives/partial root
-# The machine's own lists of packages may be missing or outdated, and only root can refresh them.
+# The machine's own package lists may be missing or outdated, and only root can refresh them. So apt gets private lists.
 apt=(apt-get -qq -o "Dir::State::Lists=$scratch/lists" -o "Dir::Cache=$scratch/cache" -o "APT::Sandbox::User=$(id -un)")
 "${apt[@]}" update
-# Each is resolved alone, because they may conflict with each other.
+# The dependencies of each package are resolved separately, because the packages may conflict with each other.
 missing=$(for package in "$@"; do
     "${apt[@]}" install --simulate --no-install-recommends "$package" | awk '$1 == "Inst" { print $2 }'
 done)
 printf '%s\n' "$@" "$missing" | sort --unique | xargs "${apt[@]}" download
 for file in *.deb; do dpkg-deb --extract "$file" root; done
-# Another run may have been faster.
+# If a concurrent run has created the directory first, the move fails and that directory is used.
 mv --no-target-directory root "$directory" || [[ -d "$directory" ]]

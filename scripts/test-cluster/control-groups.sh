@@ -4,7 +4,7 @@ has_control_groups_v2() {
     [[ -e /sys/fs/cgroup/cgroup.controllers ]]
 }
 
-# Prints the controllers and the group of each hierarchy of version 1 that the process is in.
+# Prints the controllers and the process's group for each cgroup v1 hierarchy that the process is in.
 hierarchies_of() { # hierarchies_of PID
     local id controllers path
     while IFS=: read -r id controllers path; do
@@ -15,7 +15,8 @@ hierarchies_of() { # hierarchies_of PID
 control_group_paths() { # control_group_paths NAME
     local controller controllers path
     if has_control_groups_v2; then
-        # Only the root may have both processes and children with controllers, so the current group can't be the parent.
+        # Only the root group may have both processes and child groups with controllers. So the new group is created
+        # under the root, and not under the current group.
         for controller in cpu cpuset memory pids; do
             grep -qw "$controller" /sys/fs/cgroup/cgroup.subtree_control ||
                 fail "the kubelet needs the controller $controller. Enable it in /sys/fs/cgroup/cgroup.subtree_control."
@@ -33,7 +34,7 @@ create_control_groups() { # create_control_groups PATH...
     local group file
     for group; do
         mkdir "$group" || fail "can't create a control group. In a container, run this with privileges."
-        # A cpuset of version 1 accepts no process until it has CPUs and memory.
+        # In cgroups v1, a cpuset accepts no process until it has CPUs and memory nodes.
         for file in cpuset.cpus cpuset.mems; do
             has_control_groups_v2 || [[ ! -e $group/$file ]] || cat "$group/../$file" >"$group/$file"
         done
@@ -57,7 +58,8 @@ mount_sys() {
     if has_control_groups_v2; then
         mount -t sysfs sysfs /sys
         mount -t cgroup2 cgroup2 /sys/fs/cgroup
-        # The group must be empty before its children can have controllers.
+        # A group must have no processes before its children can have controllers, so this process moves into a child
+        # group.
         mkdir /sys/fs/cgroup/init
         echo $$ >/sys/fs/cgroup/init/cgroup.procs
         for controller in $(</sys/fs/cgroup/cgroup.controllers); do

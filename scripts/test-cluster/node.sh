@@ -27,7 +27,7 @@ else
 fi
 export KUBECONFIG=$state/kubeconfig KUBECACHEDIR=$state/kubectl CONTAINERD_NAMESPACE=k8s.io
 export CONTAINERD_ADDRESS=/run/containerd/containerd.sock
-# No proxy can be reached from here.
+# No proxy can be reached from the cluster's network namespace, so the proxy variables are unset.
 readonly proxies=(http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY)
 unset "${proxies[@]}"
 declare -A components
@@ -72,7 +72,8 @@ isolate_files() {
     mount --bind "$state/lib" /var/lib
     mount --bind "$dir/logs" /var/log
 
-    # Only the settings of the network belong to a namespace. The kubelet insists on six others, so it gets copies.
+    # Only the network's sysctls belong to a namespace, so all others are made read-only. The kubelet requires certain
+    # values for six of those, so files with these values are mounted over them.
     mount --bind /proc/sys /proc/sys
     mount --bind /proc/sys/net /proc/sys/net
     mount -o remount,bind,ro /proc/sys
@@ -85,11 +86,13 @@ isolate_files() {
 
     printf 'nameserver %s\nsearch monitoring.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:3\n' \
         "$dns_ip" >"$state/resolv.conf"
-    # With systemd-resolved, the file is a link into /run, which is empty now.
+    # With systemd-resolved, /etc/resolv.conf is a link into /run, which is empty now. The link's target is then
+    # created, so that a file can be mounted over it.
     file=$(realpath --canonicalize-missing /etc/resolv.conf)
     [[ $file != /run/* ]] || install -D /dev/null "$file"
     mount --bind "$state/resolv.conf" "$file"
-    # Pods with mountPropagation need this. All mounts were made private before, so none reaches the machine.
+    # Pods with mountPropagation need shared mounts. All mounts were made private before, so no mount propagates to the
+    # host.
     mount --make-rshared /
 }
 
@@ -99,13 +102,13 @@ create_network() {
         echo 1 >/proc/sys/net/ipv4/ip_forward
     else
         echo 1 >/proc/sys/net/ipv6/conf/all/forwarding
-        # The detection of duplicate addresses would delay each pod.
+        # Turn off IPv6's duplicate address detection, which would delay the start of each pod.
         echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad
     fi
     ip link set lo up
     ip link add eth0 up type bridge
     ip address add "$node_ip" dev eth0
-    # A connection needs a route before the rules of kube-proxy see it.
+    # The addresses of services need a route. Without one, a connection fails before the rules of kube-proxy see it.
     ip route add "$services" dev eth0 src "$node_ip"
 }
 
@@ -137,7 +140,8 @@ start_control_plane() {
     start kube-scheduler "${client[@]}"
 }
 
-# Imports the directory as the image localhost/NAME. Kubernetes would try to pull the tag `latest`, so it also gets `1`.
+# Imports the directory as the image localhost/NAME. Kubernetes would try to pull an image with the tag `latest`, so the
+# image also gets the tag `1`.
 import_directory() { # import_directory NAME CONFIG
     local layer architecture
     architecture=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
@@ -174,7 +178,7 @@ import_images() {
     done
 }
 
-# Prints the PersistentVolumes. A released one is never bound again, so each new claim gets an empty directory.
+# Prints the PersistentVolumes. A released volume is never bound again, so each new claim gets an empty directory.
 local_volumes() {
     local number
     for ((number = 1; number <= volumes; number++)); do
@@ -198,12 +202,12 @@ END
 
 start_node() {
     start kubelet --config kubelet.yaml --kubeconfig "$KUBECONFIG" --node-ip "$node_ip"
-    # The limits of conntrack belong to the machine, and 0 leaves them alone.
+    # The limits of conntrack apply to the whole host. With the value 0, kube-proxy doesn't change them.
     start kube-proxy --kubeconfig "$KUBECONFIG" --proxy-mode iptables --cluster-cidr "$pods" --bind-address "$node_ip" \
         --oom-score-adj 0 --conntrack-max-per-core 0 --conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0
 }
 
-# The machine's /proc is still mounted, so this is the pid that --enter needs.
+# The host's /proc is still mounted, so this reads the pid as the host sees it, which --enter needs.
 read -r pid _ </proc/self/stat
 echo "$name $pid" >"$state/process"
 umask 022
@@ -229,5 +233,5 @@ wait_until "the namespace had its account" kube-controller-manager kubectl get s
 } >environment.new
 mv environment.new environment
 cd "$dir"
-# The shell stays, because the first process has to reap the orphans of the namespace.
+# The command isn't run with `exec`, because this shell is the first process of the namespace and has to reap orphans.
 "$@" || exit
