@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Plugin } from 'vite';
 
-/** The same licences as in `deny.toml`, as far as they occur. */
+/** The licences from `deny.toml` that occur among the bundled packages. */
 const ALLOWED = ['Apache-2.0', 'BSD-2-Clause', 'BSD-3-Clause', 'ISC', 'MIT'];
 
 interface Package {
@@ -48,7 +48,7 @@ export function licences(withData: string[]): Plugin {
       for (const part of Object.values(bundle)) {
         if (part.type === 'chunk') collect(part.moduleIds);
       }
-      // Styles leave no module behind in a chunk.
+      // Style sheets don't appear among the modules of any chunk, so they are collected separately.
       collect(Array.from(this.getModuleIds()).filter((module) => module.includes('.css')));
       const entries = Array.from(folders, entry).sort();
       const head = 'The web UI of Quorate contains these packages.';

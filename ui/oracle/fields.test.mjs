@@ -1,4 +1,4 @@
-// Display names, overrides, value mappings and thresholds.
+// Compares display names, overrides, value mappings and thresholds with Grafana's.
 
 import { test } from 'node:test';
 import { setTimeout as nextTurn } from 'node:timers/promises';
@@ -112,7 +112,7 @@ test('overrides choose the fields that they choose in Grafana', async (context) 
       columnsOf({ fieldConfig: { overrides } }, frames, CONTEXT).map((column) => column.name),
       all.flatMap((frame) => frame.fields.map((field) => grafana.getFieldDisplayName(field, frame, all))),
     );
-    // Regular expressions have a budget for each turn of the event loop.
+    // The work of regular expressions is limited per turn of the event loop, so yield to reset the limit.
     if (round % 50 === 0) await nextTurn();
   }
   comparison.finish(context);

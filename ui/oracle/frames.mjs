@@ -29,7 +29,7 @@ export function tablesOf(random, count = random.integer(1, 3)) {
   });
 }
 
-/** The results of range queries. Some lack a sample. */
+/** Generates the results of range queries. Some series lack a sample. */
 export function seriesOf(random) {
   const [hasMetric, hasNode, hasLegend] = [random.chance(0.3), random.chance(), random.chance()];
   return random.list(1, 3, (at) => {

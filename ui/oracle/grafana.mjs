@@ -1,11 +1,11 @@
-// Grafana's packages, with the registries that its application fills when it starts.
+// Loads Grafana's packages, and fills the registries that Grafana's application would fill at startup.
 
 import { createRequire } from 'node:module';
 
-// The package's ES modules need a bundler.
+// The package is loaded as CommonJS, because its ES modules need a bundler.
 export const grafana = createRequire(import.meta.url)('@grafana/data');
 
-// Transformations and dates look for these globals of a browser.
+// Grafana's code for transformations and dates expects these browser globals.
 globalThis.window = {};
 globalThis.navigator ??= { languages: ['en-US'], language: 'en-US' };
 grafana.setTimeZoneResolver(() => 'utc');
@@ -15,10 +15,13 @@ grafana.standardTransformersRegistry.setInit(() =>
   Array.from(TRANSFORMERS.values(), (each) => ({ ...each, transformation: () => each })),
 );
 
-/** The other transformations are part of Grafana's application, which is no package. */
+/**
+ * Returns whether the packages have this transformation. Some transformations exist only in Grafana's
+ * application, which isn't published as a package.
+ */
 export const hasTransformation = (id) => grafana.standardTransformersRegistry.getIfExists(id) !== undefined;
 
-/** Runs transformations. They change their options and their frames, so they get copies. */
+/** Runs Grafana's transformations. They modify their options and their frames, so they are given copies. */
 export const transformed = (frames, steps) =>
   new Promise((next, error) =>
     grafana.transformDataFrame(structuredClone(steps), structuredClone(frames)).subscribe({ next, error }),
@@ -32,7 +35,7 @@ const custom = (path) => ({
   isCustom: true,
 });
 
-/** When it loads a file, the application lets the first threshold start at minus infinity. */
+/** Makes the first threshold start at minus infinity, as Grafana's application does when it loads a file. */
 const thresholdsOf = (given) =>
   given && {
     ...given,
@@ -55,7 +58,7 @@ const fieldConfigRegistry = new grafana.FieldConfigOptionsRegistry(() => [
 
 export const theme = grafana.createTheme();
 
-/** The frames with a panel's defaults and overrides, and with a function `display` in each field. */
+/** Applies a panel's defaults and overrides to the frames, which gives each field a function `display`. */
 export const configured = (data, { defaults = {}, overrides = [] } = {}, replaceVariables = (text) => text) =>
   grafana.applyFieldOverrides({
     data,
@@ -66,7 +69,7 @@ export const configured = (data, { defaults = {}, overrides = [] } = {}, replace
     timeZone: 'utc',
   });
 
-/** One of our frames as Grafana's. */
+/** Converts one of our frames into a Grafana data frame. */
 export const dataFrameOf = ({ refId, name, fields }) => ({
   refId,
   name,

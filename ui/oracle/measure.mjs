@@ -1,8 +1,9 @@
-// Counts the panels of the dashboards in a folder that are shown, and names those whose texts differ from Grafana's:
-// node oracle/measure.mjs FOLDER
+// Counts the supported panels of the dashboards in a folder, and lists the panels whose texts differ from
+// Grafana's. Usage: node oracle/measure.mjs FOLDER
 //
-// A node checks each file, and converts those in the schema V2. The results of queries are made up. Old panels are converted
-// by our code for both sides, because Grafana's conversions are in no package.
+// A node checks each file, and converts the files that use the schema V2. The results of queries are
+// generated. Our code converts old panels for both sides of the comparison, because Grafana's conversions are
+// in no package.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +30,7 @@ const [folder] = process.argv.slice(2);
 if (!folder) throw new Error('usage: node oracle/measure.mjs FOLDER');
 
 const BAR = 0.98;
-/** A narrow panel has few steps. */
+/** The width of every panel. It is small, so that queries have few steps. */
 const WIDTH = 12;
 const SPAN = { fromMs: Date.UTC(2026, 0, 5), toMs: Date.UTC(2026, 0, 5, 6) };
 const [EQUAL, DIFFERENT, REFUSED] = [
@@ -57,7 +58,10 @@ function reasonNotToCompare(panel, queries) {
   return panel.transformations?.some(isUnknown) ? 'have a transformation that is in no package' : undefined;
 }
 
-/** What became of a panel that the node reports as shown, and the details. */
+/**
+ * Compares a panel that the node reports as shown with Grafana's version. Returns the verdict and its
+ * details.
+ */
 async function verdictOf(json, { scope, sources, schemaVersion }, random) {
   const panel = migrate(json);
   const interpolate = (text) => displayed(text, scope, 'glob');
@@ -104,7 +108,7 @@ async function measure(cluster, file) {
         );
     counts.set(verdict, (counts.get(verdict) ?? 0) + 1);
     if (details) console.log(`${file}: ${panel.path} ${JSON.stringify(panel.json.title)}: ${details}`);
-    // Regular expressions have a budget for each turn of the event loop.
+    // The work of regular expressions is limited per turn of the event loop, so yield to reset the limit.
     await nextTurn();
   }
 }

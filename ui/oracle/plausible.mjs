@@ -53,7 +53,7 @@ function labelValueOf(name, series) {
   return NUMERIC_LABEL.test(name) ? String(200 + 101 * series) : `${name}-${'bac'[series]}`;
 }
 
-/** The response of Prometheus's API. Some series are missing, and some have a gap. */
+/** Generates a response of Prometheus's API. Some series are missing, and some have a gap. */
 export function responseOf(query, panel, random) {
   const { names, metric } = labelNamesOf(query, panel);
   const { mappings = [], unit = '' } = panel.fieldConfig?.defaults ?? {};

@@ -1,15 +1,15 @@
-// Random choices that a seed repeats.
+// Random choices that are reproducible from a seed.
 
 import { createHash } from 'node:crypto';
 
 export class Random {
-  /** `QUORATE_TEST_SEED` gives other choices for the same name. */
+  /** The seed is derived from `name`. Set `QUORATE_TEST_SEED` to get other choices for the same name. */
   constructor(name) {
     const seed = `${process.env.QUORATE_TEST_SEED ?? ''}${name}`;
     this.state = createHash('sha256').update(seed).digest().readUInt32LE() || 1;
   }
 
-  /** From 0 to below 1, by xorshift. */
+  /** Returns a number that is at least 0 and less than 1, using xorshift. */
   share() {
     this.state ^= this.state << 13;
     this.state ^= this.state >>> 17;
@@ -17,7 +17,7 @@ export class Random {
     return (this.state >>> 0) / 2 ** 32;
   }
 
-  /** Both ends are possible. */
+  /** Returns an integer from `from` to `to`, including both. */
   integer(from, to) {
     return from + Math.floor(this.share() * (to - from + 1));
   }
@@ -38,7 +38,7 @@ export class Random {
     return Array.from({ length: this.integer(least, most) }, (_, at) => make(at));
   }
 
-  /** A positive number with up to six digits, between two powers of ten. */
+  /** Returns a number between `10 ** from` and `10 ** to`, with up to six significant digits. */
   size(from, to) {
     return Number((10 ** (from + this.share() * (to - from))).toPrecision(this.integer(1, 6)));
   }

@@ -1,4 +1,4 @@
-// Every calculation.
+// Compares every calculation with Grafana's.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

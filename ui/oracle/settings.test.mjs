@@ -1,4 +1,5 @@
-// Every setting of Grafana's schema has one class in the table by which nodes warn of ignored settings.
+// Checks that every setting of Grafana's schema is classified exactly once in the table that nodes use to
+// warn about ignored settings.
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -12,7 +13,7 @@ const tableOf = (name) =>
 const typesOf = (folder) => pathOf(`node_modules/@grafana/schema/dist/types/raw/${folder}/x/types.gen.d.ts`);
 
 const SETTINGS = tableOf('settings');
-/** The schema has no alert list. */
+/** The alert list is left out, because Grafana's schema doesn't describe it. */
 const PANELS = Object.keys(tableOf('supported').panels).filter((type) => type !== 'alertlist');
 const PARTS = {
   dashboard: 'Dashboard',
@@ -59,7 +60,7 @@ function check(part, declared) {
   assert.ok(declared.length > 0, 'the schema has no settings');
   const { honoured, looks, warned } = SETTINGS[part];
   const listed = [...honoured, ...looks, ...Object.keys(warned)];
-  // An entry also stands for the settings within it.
+  // An entry of the table also covers the settings that are nested within it.
   const covers = (entry, path) => path === entry || path.startsWith(`${entry}.`);
   const all = [...declared, ...(UNDECLARED[part] ?? [])];
   const countOf = (path) => listed.filter((entry) => covers(entry, path)).length;

@@ -1,5 +1,6 @@
-// The frames that Grafana's data sources make of a response. Half of that code is in Go, and the package with the other half
-// brings a code editor and a library of components, so this follows their source code.
+// Builds the frames that Grafana's data sources make from a response. This is a port of their source code,
+// which can't be imported: half of it is in Go, and the package with the other half depends on a code editor
+// and a component library.
 
 import { grafana } from './grafana.mjs';
 
@@ -74,7 +75,10 @@ function histogramsOf(own) {
   return [...new Set(own.map(keyOf))].map((key) => own.filter((frame) => keyOf(frame) === key));
 }
 
-/** One frame with the count of each bucket. The made-up buckets are sorted, and have the same times. */
+/**
+ * Returns one frame with the count of each bucket. It relies on the generated buckets being sorted and having
+ * the same times.
+ */
 function bucketsOf(own) {
   const counts = own.map(({ fields: [, field] }, at) => {
     const below = own[at - 1]?.fields[1].values;

@@ -1,4 +1,5 @@
-// The texts of a panel, by our code and by Grafana's. Both take a panel after `migrate`, and return a list of lines.
+// Computes the texts of a panel, with our code and with Grafana's. Both functions take a panel that `migrate`
+// has converted, and return a list of lines.
 
 import { configured, grafana, theme, transformed } from './grafana.mjs';
 import * as quorate from './quorate.mjs';
@@ -42,7 +43,7 @@ export function ourTexts(panel, answers, interpolate, schemaVersion) {
     .map((column) => [column.name, ...calcsOf(panel).map((id) => joined(calculated(column, id)))]);
 }
 
-/** The variables of fields, which Grafana's application provides. */
+/** Returns a function that fills in the variables of fields. In Grafana, the application provides it. */
 const replacerOf = (interpolate) => (template, scoped) => {
   const { field, frame, data, rowIndex } = scoped?.__dataContext?.value ?? {};
   const lookUp = (path) => {
@@ -65,7 +66,10 @@ const replacerOf = (interpolate) => (template, scoped) => {
   );
 };
 
-/** Times are compared in seconds. Grafana adds milliseconds if a column spans less than a minute. */
+/**
+ * Times are compared only to the second, because Grafana adds milliseconds if a column spans less than a
+ * minute.
+ */
 const cellOf = (field, value) => {
   const text = grafana.formattedValueToString(field.display(value)).trim();
   return field.type === 'time' ? text.replace(/\.000$/, '') : text;

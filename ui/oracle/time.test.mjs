@@ -1,4 +1,4 @@
-// Relative times such as `now-1d/d`.
+// Compares relative times such as `now-1d/d` with Grafana's.
 
 import { test } from 'node:test';
 import { loaderOf } from '../tests/load.mjs';
@@ -8,7 +8,7 @@ import { Random } from './random.mjs';
 
 const { timeMs } = await loaderOf('.')('time_text');
 
-/** Their clocks change in spring, in autumn, at midnight, by half an hour, or never. */
+/** Time zones whose clocks change in spring, in autumn, at midnight, by half an hour, or never. */
 const ZONES = [
   ...['UTC', 'Asia/Tokyo', 'Asia/Kathmandu', 'Europe/Berlin', 'America/New_York', 'America/Santiago'],
   ...['America/Havana', 'Australia/Lord_Howe', 'Pacific/Auckland'],

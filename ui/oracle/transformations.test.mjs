@@ -1,4 +1,4 @@
-// Every transformation that is in Grafana's packages, alone and after others.
+// Compares every transformation in Grafana's packages with ours, both alone and after other transformations.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,7 +14,9 @@ import { Random } from './random.mjs';
 const { SUPPORTED } = await loaderOf('dashboard')('supported');
 
 const ROUNDS = 400;
-/** Only Grafana's application has these, so ui/tests has examples of them. */
+/**
+ * These transformations exist only in Grafana's application, so ui/tests checks them with examples instead.
+ */
 const NOT_IN_PACKAGES = [
   'configFromData',
   'extractFields',
@@ -31,7 +33,10 @@ const join = (random, { all }) => ({
   mode: random.pick([undefined, 'outer', 'inner', 'outerTabular']),
 });
 
-/** Options for each transformation. They get the names of the fields, as Grafana's editor offers them. */
+/**
+ * A generator of options for each transformation. It gets the names of the fields, as Grafana's editor offers
+ * them.
+ */
 const OPTIONS = {
   calculateField(random, { numbers }) {
     const field = () => random.pick(numbers) ?? 'absent';
@@ -141,7 +146,7 @@ const OPTIONS = {
     random.pick([{}, { firstFieldName: 'Name', restFieldsName: 'Pod' }, { emptyValue: 'null' }]),
 };
 
-/** The steps that files commonly have before another one. */
+/** The transformations that commonly precede another transformation in dashboard files. */
 const FIRST_STEPS = [
   ...[
     [],
@@ -266,7 +271,7 @@ test('each supported transformation is compared, unless no package has it', () =
 
 for (const id of Object.keys(OPTIONS)) {
   test(`${id} makes the table that Grafana makes`, async (context) => {
-    // Grafana warns of each condition on a missing field.
+    // Silence the warning that Grafana logs for each condition on a missing field.
     context.mock.method(console, 'warn', () => {});
     const comparison = new Comparison(DELIBERATE[id]);
     const random = new Random(id);
@@ -276,7 +281,7 @@ for (const id of Object.keys(OPTIONS)) {
       const steps = [];
       for (const [at, next] of [...first, id].entries()) {
         const options = OPTIONS[next](random, await namesAfter(frames, steps));
-        // Files reduce series to the rows of a table before they do more with them.
+        // A `reduce` that precedes another step uses `seriesToRows`, as it does in real dashboard files.
         steps.push({
           id: next,
           options: first[at] === 'reduce' ? { ...options, mode: 'seriesToRows' } : options,
@@ -284,21 +289,23 @@ for (const id of Object.keys(OPTIONS)) {
       }
       if (random.chance(0.1)) steps.at(-1).filter = { id: 'byRefId', options: random.pick('AB') };
       const outcome = async (some) => {
-        // A file has no `undefined`, which would hide Grafana's default.
+        // A round trip through JSON removes `undefined` values. A file can't have them, and they would hide
+        // Grafana's defaults.
         const saved = JSON.parse(JSON.stringify(some));
         return [
           tableOf(transform(frames, saved, String, Infinity, 'UTC'), nameOf),
           tableOf(configured(await transformed(frames.map(dataFrameOf), saved)), grafana.getFieldDisplayName),
         ];
       };
-      // The tests of the earlier steps judge their differences.
+      // Skip this case if the earlier steps already give different results. Their own tests cover that
+      // difference.
       if (!isDeepStrictEqual(...(await outcome(steps.slice(0, -1))))) continue;
       const given = tableOf(transform(frames, steps.slice(0, -1), String, Infinity, 'UTC'), nameOf);
       comparison.add(
         { after: steps.slice(0, -1).map((step) => step.id), ...steps.at(-1), given },
         ...(await outcome(steps)),
       );
-      // Regular expressions have a budget for each turn of the event loop.
+      // The work of regular expressions is limited per turn of the event loop, so yield to reset the limit.
       if (round % 50 === 0) await nextTurn();
     }
     comparison.finish(context);

@@ -1,4 +1,4 @@
-// Every unit of Grafana's menu, and the custom ones.
+// Compares every unit of Grafana's menu, and the custom units, with Grafana's formatting.
 
 import { mock, test } from 'node:test';
 import { loaderOf } from '../tests/load.mjs';

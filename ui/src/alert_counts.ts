@@ -1,4 +1,5 @@
-// The counts of the tenant's alerts. They are polled once for the bar, the tab's title, the overview and the Alerts view.
+// The counts of the tenant's alerts. One poll serves the navigation bar, the tab's title, the overview and
+// the Alerts view.
 
 import { createContext } from 'preact';
 import { get } from './api';
@@ -51,7 +52,10 @@ export function firingText({
   return `${all}, ${firing === 1 ? 'and is' : 'all'} ${how}.`;
 }
 
-/** The number in the bar and in the tab's title. Muted alerts are not counted, and `?` marks what isn't known. */
+/**
+ * Returns the number of firing alerts for the navigation bar and the tab's title. Muted alerts are not
+ * counted. A `?` means that the count is unknown, or that alerting has stopped.
+ */
 export function badgeText({ data, error }: Loaded<Counts>): string {
   if (error) return '?';
   const firing = data ? data.firing - data.suppressed : 0;

@@ -22,9 +22,9 @@ export interface Silence extends StoredSilence {
   etag?: string | undefined;
 }
 
-/** The most alerts that the node lists at once. */
+/** The maximum number of alerts that the node lists in one response. */
 export const MAX_LISTED = 1_000;
-/** The most alerts that the node acknowledges at once by their fingerprints. */
+/** The maximum number of fingerprints that the node acknowledges in one request. */
 const MAX_ACKNOWLEDGED = 10_000;
 const EVERY_ALERT = 'alertname=~"(?s).*"';
 
@@ -44,12 +44,15 @@ export function stateOf({ urgency, labels }: Alert): State {
 export const isUnhandled = ({ urgency, routing, acknowledgement }: Alert) =>
   !!routing && !acknowledgement && (urgency === 'critical' || urgency === 'firing');
 
-/** The node replaces this with the login, if there is one. */
+/**
+ * Returns the name under which the user makes changes. If the user is logged in, the node uses the login's
+ * name instead.
+ */
 export const ownName = () => localStorage.getItem(OWN_NAME) || 'web UI';
 
 /**
- * Acknowledges alerts, or takes that back. Only `takesOver` replaces the acknowledgement of somebody else. Without a
- * `duration`, the timeout of the alert's route applies.
+ * Acknowledges alerts, or removes their acknowledgement if `isOn` is false. Somebody else's acknowledgement
+ * is replaced only if `takesOver` is set. Without a `duration`, the timeout of the alert's route applies.
  */
 export async function setAcknowledged(
   alerts: string[] | { filter: string[] },
@@ -61,7 +64,8 @@ export async function setAcknowledged(
   const body = { ...selection, by: ownName(), ...(isOn && how) };
   const verb = `${isOn ? '' : 'un'}acknowledge`;
   const response = await request(`./api/v1/alerts/${verb}`, { method: 'POST', body }).catch((error) => {
-    // Without a majority, the node can't tell whether the change will still be committed.
+    // Without a quorum, the node can't know whether the change will still be committed, so the message says
+    // that the outcome is uncertain.
     if (error instanceof ApiError && (error.status === 0 || error.status >= 500))
       error.message = `Not confirmed, so don’t count on it being ${verb}d: ${error.message}`;
     throw error;
@@ -78,18 +82,22 @@ export interface Changed {
   hasMore: boolean;
 }
 
-/** Whether the matchers of `filters` alone select the alerts to change, and these are too many for one list. */
+/**
+ * Returns whether the change should select its alerts by matchers. That is so if the matchers of `filters`
+ * alone select the right alerts, and there are too many alerts for one list.
+ */
 async function isForMatchers({ filter, search, receiver }: Params, state: Params[string], isOn: boolean) {
   if (search || receiver || state !== (isOn ? 'unhandled' : 'acknowledged')) return false;
   const matched = async (state: Params[string]) =>
     (await fetchSummary({ filter, state, limit_alerts: 0 })).matched;
-  // A muted alert that is acknowledged along with the others would not escalate when its silence ends.
+  // Matchers would also acknowledge muted alerts, which would then not escalate when their silence ends.
   return (await matched(state)) > MAX_LISTED && !(isOn && (await matched(['silenced', 'inhibited'])) > 0);
 }
 
 /**
- * Acknowledges all alerts that pass `filters`, or takes that back. If matchers can't select the alerts, they
- * are listed in batches, and each batch costs the node as much as listing all alerts of the tenant.
+ * Acknowledges all alerts that pass `filters`, or removes their acknowledgement if `isOn` is false. If
+ * matchers can't select the alerts, they are listed in batches, and each batch costs the node as much as
+ * listing all alerts of the tenant.
  */
 export async function setAllAcknowledged(
   filters: Params,
@@ -134,7 +142,10 @@ type PostedSilence = Pick<Silence, 'matchers' | 'startsAt' | 'endsAt' | 'comment
   id?: string | undefined;
 };
 
-/** Creates a silence, or changes the one with that id unless somebody else has changed it since it was fetched. */
+/**
+ * Creates a silence, or changes the silence with the given id. The change fails if somebody else has changed
+ * the silence since it was fetched.
+ */
 export async function saveSilence({ id, matchers, startsAt, endsAt, comment, etag }: PostedSilence) {
   const body = { id, matchers, startsAt, endsAt, comment, createdBy: ownName() };
   const post = (ifMatch?: string) =>
@@ -142,7 +153,7 @@ export async function saveSilence({ id, matchers, startsAt, endsAt, comment, eta
   await post(etag).catch((error) => {
     if (error.status === 412)
       throw new ApiError(412, 'Somebody else has changed this silence. Open it again.');
-    // A cluster has no revisions until its upgrade is finalized.
+    // A cluster has no revisions until its upgrade is finalized, so retry without the `ETag`.
     if (etag && error.code === 'disabled') return post();
     throw error;
   });

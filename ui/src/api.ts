@@ -13,7 +13,7 @@ import {
 import { Store } from './store';
 import { urlState } from './url_state';
 
-/** Browsers open about six connections to a server. One is left free for navigation. */
+/** Browsers open about six connections to a server. This limit leaves one connection free for navigation. */
 const MAX_CONCURRENT = 5;
 
 export type Labels = Record<string, string>;
@@ -46,7 +46,7 @@ export const loginPrompt = new Store<string | undefined>(undefined);
 /** Whether the node has stopped accepting the login. `caller` then still describes the old login. */
 export const isLoginRefused = new Store(false);
 
-/** The tenant that the node has named as that of the login. */
+/** The login's own tenant, as reported by the node. */
 export const ownTenant = new Store('');
 
 /** The tenant that the page shows. It is empty until the login is known, unless the URL names one. */
@@ -115,7 +115,7 @@ function headers({ body, text, tenant, ifMatch, headers: more }: RequestOptions)
   const found = new Headers({ ...more, 'Quorate-Page': '1', Accept: 'application/json' });
   const credential = sessionStorage.getItem(CREDENTIAL);
   if (credential) found.set('Authorization', credential);
-  // If the request named no tenant, the node would choose one by the role that the request needs.
+  // Always name a tenant. Otherwise the node would choose one, depending on the role that the request needs.
   const scope = tenant || ownTenant.get();
   if (scope) found.set('X-Scope-OrgID', scope);
   if (ifMatch) found.set('If-Match', ifMatch);
@@ -130,12 +130,12 @@ function proxyError({ type, status, headers }: Response): ApiError | undefined {
   let what = `rejected the request (${status}). Check its log.`;
   if (status < 400 || status === 401) what = 'requires a login. Reload the page.';
   if (status >= 502) what = `can’t reach the node (${status}). Check that the node is running.`;
-  // A redirect hides its status.
+  // The browser hides the status of a redirect, so 302 is assumed.
   return new ApiError(status || 302, `A proxy in front of Quorate ${what}`, 'proxy');
 }
 
 async function failure(response: Response, credential: string | null): Promise<ApiError> {
-  // The node's message explains HTTP headers, which only helps authors of clients.
+  // Replace the node's message, which explains HTTP headers and so only helps authors of clients.
   if (response.status === 401 && !credential) return new ApiError(401, 'This cluster requires a login.');
   const text = await response.text();
   let message = text.trim() || `the node responded with status ${response.status}`;
@@ -154,7 +154,8 @@ async function failure(response: Response, credential: string | null): Promise<A
 /** Sends a request like `request`, except that a read never falls back to the node's own replicas. */
 export async function requestAsIs(url: string, options: RequestOptions = {}): Promise<Response> {
   const { signal, method = 'GET', body, form } = options;
-  // A request can wait for its turn while the user goes to another tenant. It must not follow them there.
+  // Read the tenant now. The user may switch to another tenant while the request is queued, and the request
+  // must still go to the original tenant.
   const tenant = options.tenant ?? shownTenant();
   await turn(signal);
   try {
@@ -174,7 +175,8 @@ export async function requestAsIs(url: string, options: RequestOptions = {}): Pr
     if (foreign) throw foreign;
     if (response.ok) return response;
     const error = await failure(response, credential);
-    // The user may have logged in while the request was running.
+    // Ask for a login only if the credential is unchanged. The user may have logged in while the request was
+    // running.
     if (error.status === 401 && credential === sessionStorage.getItem(CREDENTIAL)) {
       isLoginRefused.set(true);
       loginPrompt.set(error.message);
@@ -213,14 +215,15 @@ async function readWithQuorum(
   }
 }
 
-/** Reads the node's own replicas in place of a read that has failed, and makes later reads do so at once. */
+/** Retries a failed read on the node's own replicas, and makes later reads use those replicas immediately. */
 async function fallBack(read: Signal, url: string, options: RequestOptions): Promise<Response> {
   try {
     const response = await requestAsIs(withLocalRead(url), options);
     noteLostQuorum(read);
     return response;
   } catch (error) {
-    // "Not found" is a result too, and may hold only for this node's copy. Other errors aren't about the quorum.
+    // "Not found" is also a result, and it may be true only for this node's copy, so the lost quorum is
+    // noted. Other errors say nothing about the quorum.
     if (error instanceof ApiError && error.status === 404) noteLostQuorum(read);
     throw error;
   }
@@ -228,7 +231,8 @@ async function fallBack(read: Signal, url: string, options: RequestOptions): Pro
 
 /** Sends a request. Throws an `ApiError` unless the response is a success. */
 export async function request(url: string, given: RequestOptions = {}): Promise<Response> {
-  // A read that is repeated must not follow the user to another tenant either.
+  // Read the tenant now, so that a retry goes to the same tenant even if the user has switched to another
+  // one.
   const options = { ...given, tenant: given.tenant ?? shownTenant() };
   const read = signalReadBy(url, options.form);
   if (!read) return requestAsIs(url, options);

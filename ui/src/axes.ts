@@ -18,7 +18,7 @@ export interface Axis {
   title?: string;
 }
 
-/** Returns the least round step that is at least `rough`. */
+/** Returns the smallest round step that is at least `rough`. */
 export type Step = (rough: number) => number;
 
 export const decimalStep: Step = (rough) => {
@@ -26,7 +26,7 @@ export const decimalStep: Step = (rough) => {
   return power * ([1, 2, 2.5, 5].find((factor) => factor * power >= rough) ?? 10);
 };
 
-/** Bytes have round values at powers of two. */
+/** For bytes, round steps are powers of two. */
 export const binaryStep: Step = (rough) =>
   rough > 1 ? 2 ** Math.ceil(Math.log2(rough)) : decimalStep(rough);
 
@@ -51,9 +51,9 @@ function multiples(step: number, min: number, max: number): number[] {
 export function evenAxis(min: number, max: number, stepOf: Step, labels: Labels): Axis {
   const ticks = (count: number): Tick[] => {
     const values = multiples(stepOf((max - min) / Math.max(2, count)), min, max);
-    // One label alone would not tell the scale.
+    // A single label would not show the scale, so try again with more ticks.
     if (values.length < 2 && count < 6) return ticks(count + 1);
-    // Three times 0.1 must be 0.3.
+    // Remove floating-point errors, so that three times 0.1 is 0.3.
     const exact = values.map((value) => (Number.isInteger(value) ? value : Number(value.toPrecision(15))));
     return ticksAt(exact, labels);
   };
@@ -93,7 +93,10 @@ const TIME_STEPS_MS = [
 
 const labelWidth = (stepMs: number) => (stepMs < 60e3 ? 52 : 34);
 
-/** The time between the labels of an axis. They move closer together if there would be fewer than two. */
+/**
+ * Returns the time between the labels of an axis. The labels move closer together if there would otherwise be
+ * fewer than two.
+ */
 function timeStep(rangeMs: number, width: number): number {
   const withGap = (gap: number) =>
     TIME_STEPS_MS.find((step) => (step / rangeMs) * width >= labelWidth(step) + gap) ?? rangeMs;
@@ -126,13 +129,16 @@ function roundTimes({ fromMs, toMs }: Span, stepMs: number, zone: Zone): number[
   return days.map((wall) => fromWallMs(wall, zone)).filter((ms) => ms >= fromMs);
 }
 
-/** The ticks of a time axis that is `width` pixels long. The start of a day has its date, and that of a year its number. */
+/**
+ * Returns the ticks of a time axis that is `width` pixels long. The start of a day is labelled with the date,
+ * and the start of a year with the year.
+ */
 export function timeTicks(span: Span, width: number, zone: Zone): Tick[] {
   const rangeMs = span.toMs - span.fromMs;
   const stepMs = timeStep(rangeMs, width);
   const ticks: Tick[] = [];
   for (const at of roundTimes(span, stepMs, zone)) {
-    // A change of the clocks brings two ticks closer together than a step.
+    // Skip a tick whose label would overlap the previous label. That happens when the clocks change.
     if (((at - (ticks.at(-1)?.at ?? -Infinity)) / rangeMs) * width < labelWidth(stepMs)) continue;
     const [day, clock] = [dayText(at, zone), clockText(at, zone)];
     const date = stepMs >= 30 * DAY_MS && day.endsWith('01-01') ? day.slice(0, -6) : day.slice(-5);

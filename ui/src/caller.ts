@@ -9,11 +9,14 @@ import type { View } from './routes';
 import { Store } from './store';
 import { now, setParams, useUrlState } from './url_state';
 
-/** The browser's clock may be set at any time. */
+/**
+ * The polling interval. The offset to the node's clock is measured repeatedly, because the browser's clock
+ * may be adjusted at any time.
+ */
 const POLL_MS = 60_000;
-/** A node in trouble must not keep the view from loading. */
+/** The maximum wait for the node's response. A node in trouble must not keep the view from loading. */
 const MAX_WAIT_MS = 1_000;
-/** A smaller change of the offset isn't worth drawing all charts again. */
+/** The charts are redrawn only if the clock offset changes by more than this. */
 const MIN_JUMP_MS = 5_000;
 
 export const caller = new Store<Caller | undefined>(undefined);
@@ -39,16 +42,23 @@ async function fetchCaller(signal: AbortSignal) {
   return found;
 }
 
-/** The tenant that a URL without one has to name, because the node would choose a wrong one. */
+/**
+ * Returns the tenant to add to a URL that names none, or undefined if the node would choose the right tenant
+ * anyway.
+ */
 function tenantToName(view: View, who: Caller | undefined): string | undefined {
-  // A notification's link omits the tenant only if it is `default`. If the view used the login's tenant
-  // instead, the alerts would seem resolved.
+  // A notification's link omits the tenant only if the tenant is `default`. If the view used the login's
+  // tenant instead, the alerts would seem resolved.
   if (view === 'acknowledge') return 'default';
-  // The node takes the default tenant for a login with several tenants, even if that login may not read it.
+  // For a login with several tenants, the node chooses the default tenant even if the login may not read it.
+  // Use the login's first tenant in that case.
   return who && isLimitedToTenants(who) && !who.tenants.includes(who.tenant) ? who.tenants[0] : undefined;
 }
 
-/** Keeps `caller` and the clock up to date. Returns true once a view would ask for the right tenant and time. */
+/**
+ * Keeps `caller` and the clock up to date. Returns true as soon as views can send requests with the right
+ * tenant and time.
+ */
 export function useCallerPolling(): boolean {
   const { data, error } = usePolled(POLL_MS, 'caller', fetchCaller);
   const [hasWaited, setWaited] = useState(false);

@@ -33,19 +33,22 @@ export interface ChartProps {
   onSelect?: ((span: Span) => void) | undefined;
   /** Called with the time that was clicked, in milliseconds. */
   onPick?: ((ms: number) => void) | undefined;
-  /** Draw a heatmap if the result is a histogram. */
+  /** Whether to draw a heatmap if the result is a histogram. */
   heat?: boolean;
   /** Renders elements on top of the chart, once its scales are known. */
   overlay?: (area: Area) => ComponentChild;
   /** The chart is drawn again whenever this function changes. */
   extend?: Extend;
-  /** The tooltip also has each value with all its digits. */
+  /** Whether the tooltip also shows each value with all its digits. */
   exact?: boolean;
-  /** One more line for the tooltip of a step. It may change only together with `extend`. */
+  /**
+   * Returns an additional line for the tooltip of a step. This function may change only when `extend` changes
+   * too.
+   */
   describe?: (step: number) => string | null;
 }
 
-/** The largest value comes first. */
+/** Returns the values of the series at a step, the largest first. */
 function readingsAt(step: number, names: string[], { matrix, unit, exact }: ChartProps): Reading[] {
   const rows = matrix.lines.flatMap((line, index) => {
     const value = line.values[step] ?? null;
@@ -154,7 +157,7 @@ export function Sparkline({
     }
     const x = (at / Math.max(1, values.length - 1)) * width;
     const y = height - 2 - (Math.max(0, value) / top) * (height - 4);
-    // A step that stands alone is a dot.
+    // A value without neighbours is drawn as a dot.
     path += `${open ? 'L' : 'M'}${x.toFixed(1)} ${y.toFixed(1)}${open ? '' : 'h.01'}`;
     area += `${open ? 'L' : `V${height}M${x.toFixed(1)} ${height}L`}${x.toFixed(1)} ${y.toFixed(1)}`;
     open = true;

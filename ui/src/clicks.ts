@@ -1,5 +1,6 @@
-// One gesture changes one item. A list that is sorted again puts another item's button under the pointer, and a button can
-// change its meaning between the halves of a double click.
+// Ignores accidental clicks, so that one gesture changes only one item. Such clicks happen when a list is
+// sorted again and puts another item's button under the pointer, or when a button changes its meaning in the
+// middle of a double click.
 
 /** The shortest time in which a person can see a new button and decide to click it. */
 const REACTION_MS = 400;
@@ -19,7 +20,7 @@ function ignore(event: Event) {
 export function guardClicks() {
   let last: { button: Element | null; label: string | null } = { button: null, label: null };
   let pointer = { x: Number.NaN, y: Number.NaN };
-  /** When something last moved under a pointer that was at rest. */
+  /** When an element last moved under the pointer while the pointer was at rest. */
   let arrivedMs = Number.NEGATIVE_INFINITY;
   const listen = <K extends keyof WindowEventMap>(type: K, listener: (event: WindowEventMap[K]) => void) =>
     addEventListener(type, listener, true);

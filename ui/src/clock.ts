@@ -9,8 +9,8 @@ export const clockOffsetMs = new Store(0);
 export const nodeNow = () => Date.now() + clockOffsetMs.get();
 
 /**
- * The smallest offset that explains a time which the node read between the start and the end of a request. A slow
- * response is therefore never taken for a wrong clock.
+ * Returns the smallest clock offset that is consistent with the node having read `nodeMs` between the start
+ * and the end of the request. A slow response is therefore never mistaken for a wrong clock.
  */
 export const offsetOf = (nodeMs: number, sentMs: number, receivedMs: number) =>
   nodeMs - Math.min(Math.max(nodeMs, sentMs), receivedMs);

@@ -45,7 +45,7 @@ export function chooseTheme(chosen: Theme) {
   applyTheme();
 }
 
-/** Uses a theme without remembering it. Anything else than a theme's name brings the user's own back. */
+/** Applies a theme without saving it. Any value other than a theme's name restores the user's own theme. */
 export function overrideTheme(name: string | null) {
   theme.set(themeNamed(name) ?? ownTheme());
   applyTheme();

@@ -140,7 +140,7 @@ export function useVisible<E extends Element>() {
   useLayoutEffect(() => {
     const element = ref.current;
     if (!element || seen) return;
-    // An observer would report only after the next frame.
+    // Check the position immediately, because an observer would report it only after the next frame.
     if (element.getBoundingClientRect().top < innerHeight) return setSeen(true);
     const observer = new IntersectionObserver(
       (entries) => {
@@ -160,7 +160,7 @@ export function useModal() {
   useEffect(() => {
     const before = document.activeElement as HTMLElement | null;
     dialog.current?.showModal();
-    // The browser returns the focus only if a dialog is closed, and not if it is removed.
+    // Restore the focus. The browser does that only when a dialog is closed, and not when it is removed.
     return () => queueMicrotask(() => before?.focus({ preventScroll: true }));
   }, []);
   return dialog;

@@ -1,8 +1,9 @@
 // The fields and records of CSV files.
 
 /**
- * A spreadsheet runs a cell that starts with `=`, `+`, `-` or `@`, unless an apostrophe comes first. Depending on its
- * settings, a cell also starts after a semicolon, a tab or a line break, whatever the quotes say.
+ * Quotes a text, and prevents formula injection. A spreadsheet evaluates a cell that starts with `=`, `+`,
+ * `-` or `@`, unless an apostrophe comes first. Depending on its settings, the spreadsheet also starts a new
+ * cell after a semicolon, a tab or a line break, even inside quotes.
  */
 export function textField(text: string): string {
   const inert = text.replace(/(^|[;\t\r\n])(?=[ "\\]*[=+\-@])/g, "$1'");

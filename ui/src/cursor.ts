@@ -9,7 +9,7 @@ export interface Position {
   stop: number;
 }
 
-/** `stops` are in ascending order. */
+/** Returns the position at `x`, with its nearest stop. `stops` must be in ascending order. */
 export function positionAt(stops: number[], x: number): Position {
   let [low, high] = [0, Math.max(0, stops.length - 1)];
   while (high - low > 1) {
@@ -21,9 +21,9 @@ export function positionAt(stops: number[], x: number): Position {
 }
 
 /**
- * Moves the cursor by a number of stops, to the left if the number is negative. The cursor halts at the first
- * of `halts` on its way, also beyond the last stop. A halt within `reach` of the cursor is skipped, because
- * the tooltip already shows it.
+ * Moves the cursor by a number of stops, to the left if the number is negative. `halts` are additional x
+ * positions. The cursor ends at the first halt that it meets, even if that halt lies beyond the last stop. A
+ * halt within `reach` of the cursor is skipped, because the tooltip already shows it.
  */
 export function moved(from: Position, by: number, stops: number[], halts: number[], reach: number): Position {
   const ahead = (x: number) => Math.sign(by) * (x - from.x);

@@ -1,5 +1,5 @@
-// The unsaved work of all editors. It outlives its view, a reload and a new sign-in, until the tab is closed or its
-// user signs out.
+// The unsaved work of all editors. It survives leaving the view, a reload and a new sign-in. It is discarded
+// when the tab is closed or the user signs out.
 
 import { useLayoutEffect } from 'preact/hooks';
 import { Store } from './store';
@@ -8,7 +8,7 @@ import { Store } from './store';
 interface Keeping<T, K> {
   /** Whether losing the draft would lose work. */
   hasWork: (draft: T) => boolean;
-  /** What is stored of a draft, as JSON. It must have no secret. */
+  /** Returns the part of a draft that is stored, as JSON. That part must contain no secret. */
   kept: (draft: T) => K;
   /** Returns whether the stored form holds all of the draft. The default is true. */
   isWhole?: (draft: T) => boolean;
@@ -22,7 +22,8 @@ const editors: { hasWork: () => boolean; areKept: boolean; clear: () => void }[]
 let isComingBack = false;
 
 addEventListener('beforeunload', (event) => {
-  // A closed tab loses its storage, and the browser doesn't say whether it is being closed.
+  // Warn about unsaved work on every unload. Closing the tab loses its storage, and the browser doesn't say
+  // whether the tab is being closed or only reloaded.
   if (!isComingBack && hasUnsavedWork()) event.preventDefault();
   isComingBack = false;
 });
@@ -44,7 +45,7 @@ export function discardAllDrafts() {
     if (key.startsWith(STORAGE_PREFIX)) sessionStorage.removeItem(key);
 }
 
-/** The drafts of one editor, each by a key that includes its tenant. */
+/** The drafts of one editor. The key of each draft includes its tenant. */
 export class Drafts<T, K = T> extends Store<ReadonlyMap<string, T>> {
   private readonly storageKey: string;
   /** Whether all unsaved work is in the browser's storage, which may be full. */
@@ -100,7 +101,10 @@ export class Drafts<T, K = T> extends Store<ReadonlyMap<string, T>> {
   }
 }
 
-/** Asks before a link leads away from unsaved changes, unless it `keepsDraft`. */
+/**
+ * Asks for confirmation before a link leads away from unsaved changes, unless `keepsDraft` returns true for
+ * the link.
+ */
 export function useLeaving(
   isUnsaved: boolean,
   what: string,

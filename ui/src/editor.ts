@@ -1,5 +1,5 @@
-// The editors for PromQL, LogQL and YAML. They are a separate chunk that is loaded when a field is first used. Its dependencies
-// are passed in as options, because shared imports would create a third chunk.
+// The editors for PromQL, LogQL and YAML. They are in a separate chunk, which is loaded when a field is first
+// used. The chunk's dependencies are passed in as options, because shared imports would create a third chunk.
 
 import {
   autocompletion,
@@ -32,8 +32,8 @@ const MAX_NAME_LENGTH = 256;
 const QUOTED = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|`[^`]*`/g;
 
 /**
- * Closes the list of completions after a closing bracket, a number or a whole name, so that Enter goes on to execute the
- * query. An entry that the user has moved to stays selected.
+ * Closes the list of completions after a closing bracket, a number or a complete name, so that Enter executes
+ * the query. The list stays open if the user has moved to one of its entries.
  */
 function closeNeedlessCompletion(view: EditorView): false {
   const { state } = view;
@@ -41,7 +41,7 @@ function closeNeedlessCompletion(view: EditorView): false {
   const [word = ''] = /[\w:.]+$/.exec(before.slice(-MAX_NAME_LENGTH)) ?? [];
   const isWholeName =
     !!word && currentCompletions(state).some(({ label, apply }) => label === word && !apply);
-  // Digits in a label's value or in a range are only its start.
+  // Within a label's value or a range, digits are only the beginning of the input, so the list stays open.
   const isInside = /["'`]|\[[^\]]*$/.test(before.replace(QUOTED, ''));
   const endsOperand = !isInside && (/^[\d.]+$/.test(word) || /[)\]}]$/.test(before.trimEnd()));
   if ((isWholeName || endsOperand) && !selectedCompletionIndex(state)) closeCompletion(view);
@@ -70,7 +70,10 @@ interface EditorOptions {
   label: string;
   hint: string;
   client: PrometheusClient;
-  /** Another language gets neither PromQL's completions nor its errors. */
+  /**
+   * Returns whether the text is in another language, in which case PromQL's completions and errors are not
+   * shown.
+   */
   isOtherLanguage: (text: string) => boolean;
   onChange: (text: string) => void;
   onRun: () => void;
@@ -138,7 +141,7 @@ const equalities = (matchers: Matchers = []) =>
 function completion(client: PrometheusClient) {
   const remote: PrometheusClient = {
     ...client,
-    // The value that is being typed is only a start, so no series has it.
+    // The matcher that is being typed is left out, because its value is incomplete and would match no series.
     labelValues: (label, metric, matchers) =>
       client.labelValues(
         label,
@@ -274,7 +277,7 @@ const yamlTheme = EditorView.theme({
   '.cm-gutters': { backgroundColor: 'var(--back)', color: 'var(--muted)', border: 'none' },
 });
 
-/** Colours keys and lines of comments. That needs no parser, and a mistake only shows in a colour. */
+/** Colours keys and comment lines. This needs no parser, because a mistake only causes a wrong colour. */
 const yamlColours = EditorView.decorations.compute(['doc'], ({ doc }) =>
   Decoration.set(
     [...doc.toString().matchAll(/^([ -]*)(?:(#.*)|(\w[\w.]*)(?=:(?: |$)))/gm)].map(

@@ -8,7 +8,10 @@ import { usePolled } from './polling';
 import { useStore } from './store';
 
 const POLL_MS = 5_000;
-/** A healthy follower hears from its leader more often than this. */
+/**
+ * The age from which the node's copy counts as stale. A healthy follower hears from its leader more often
+ * than this.
+ */
 const STALE_MS = 5_000;
 
 /** For each signal, a cheap read that involves all of its Raft groups. */
@@ -22,7 +25,10 @@ interface ReadReport {
   shards?: { staleness_ms?: number }[];
 }
 
-/** The age of the oldest shard. It is unknown if one has had no leader since the node started, or the report is too long. */
+/**
+ * Returns the age of the node's most outdated shard. Returns undefined if a shard has had no leader since the
+ * node started, or if the read report is too long for its header.
+ */
 async function localAgeMs(signal: AbortSignal): Promise<number | undefined> {
   const response = await requestAsIs(withLocalRead(PROBES.metrics), { signal });
   await response.arrayBuffer();
@@ -50,7 +56,10 @@ export interface LocalCopy {
   completeUntilMs: number | undefined;
 }
 
-/** Describes the node's copy while the views may lack recent data. The views are loaded again when that ends. */
+/**
+ * Describes the node's copy of the data while the views may lack recent data, and otherwise returns
+ * undefined. The views are reloaded when the data is current again.
+ */
 export function useLocalCopy(isReady: boolean): LocalCopy | undefined {
   const lost = useStore(withoutQuorum);
   const { data: age } = usePolled(POLL_MS, isReady ? 'age' : undefined, async (signal) => {
@@ -74,7 +83,8 @@ export function useLocalCopy(isReady: boolean): LocalCopy | undefined {
     wasAffected.current = isAffected;
   }, [isAffected]);
   if (!isAffected) return undefined;
-  // Fresh shards say nothing about the groups of logs and traces.
+  // The age covers only the shards. It is irrelevant if they are fresh, and only logs or traces lack a
+  // quorum.
   const isAgeRelevant = isStale || lost.includes('metrics');
   return { lacksQuorum, completeUntilMs: isAgeRelevant ? age?.completeUntilMs : undefined };
 }

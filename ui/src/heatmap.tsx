@@ -28,7 +28,7 @@ interface Shading {
 /** Counts differ by orders of magnitude, so the opacity follows their square root. */
 const opacity = (share: number) => 0.1 + 0.9 * Math.sqrt(clamp(share, 0, 1));
 
-/** The colour, in CSS, at a share of the way from the faintest to the strongest. */
+/** Returns the CSS colour for a share from 0 (faintest) to 1 (strongest). */
 export const heatColour = (share: number) =>
   `color-mix(in srgb, var(--heat) ${Math.round(100 * opacity(share))}%, transparent)`;
 
@@ -43,14 +43,15 @@ export function heatPicture({ times, stepMs, rows, labels }: Cells, shading: Sha
       ctx.fillStyle = variable('--heat');
       const isDense = x(stepMs) - x(0) < 1;
       rows.forEach(({ cells }, row) => {
-        // Whole pixels leave no seams. Large cells have a gap between them.
+        // Round to whole pixels, so that there are no seams. Large cells have a gap between them.
         const top = Math.round(y(row + 1));
         const height = Math.round(y(row)) - top;
         cells.forEach((value, at) => {
           if (value === null || !isDrawn(value)) return;
           const left = Math.round(x((times[at] ?? 0) - stepMs));
           const width = Math.round(x(times[at] ?? 0)) - left;
-          // Cells that share a pixel would add up to a darker stripe.
+          // Clear the pixel first, because cells that share a pixel would otherwise add up to a darker
+          // stripe.
           if (isDense) ctx.clearRect(left, top, 1, Math.max(1, height));
           ctx.globalAlpha = opacity(shareOf(value));
           ctx.fillRect(

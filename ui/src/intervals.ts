@@ -1,9 +1,9 @@
 // Grafana's built-in variables for durations, such as `$__rate_interval`.
 
-/** The scrape interval that Grafana assumes unless it is told another. */
+/** The scrape interval that Grafana assumes by default. */
 export const DEFAULT_SCRAPE_MS = 15_000;
 
-/** What was measured in the series of one chart. */
+/** The sample intervals that were measured in the series of one chart. */
 export interface Sampling {
   /** The interval of the fastest series, or 0 if it is unknown. All queries share it, so that their points line up. */
   leastStepMs: number;
@@ -15,7 +15,9 @@ export interface Sampling {
 
 export const UNMEASURED: Sampling = { leastStepMs: 0, slowestMs: new Map(), notes: [] };
 
-/** A range for `rate` that holds at least four samples, and leaves out none between two steps. */
+/**
+ * Returns a range for `rate` that holds at least four samples, and that skips no sample between two steps.
+ */
 export const rateIntervalMs = (stepMs: number, scrapeMs = DEFAULT_SCRAPE_MS) =>
   Math.max(stepMs + scrapeMs, 4 * scrapeMs);
 

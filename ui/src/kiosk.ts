@@ -10,7 +10,7 @@ export const openPopups = new Store(0);
 
 export const isKiosk = (params: URLSearchParams) => !['0', 'false', null].includes(params.get('kiosk'));
 
-/** Applies the theme of the URL, and lets Escape end the kiosk mode. Returns whether that is on. */
+/** Applies the theme of the URL, and lets Escape end the kiosk mode. Returns whether the kiosk mode is on. */
 export function useKiosk(): boolean {
   const { params } = useUrlState();
   const [isOn, theme] = [isKiosk(params), params.get('theme')];
@@ -19,7 +19,7 @@ export function useKiosk(): boolean {
     if (!isOn) return;
     const leave = ({ key, defaultPrevented, target }: KeyboardEvent) => {
       if (key !== 'Escape' || defaultPrevented || openPopups.get() > 0) return;
-      // The browser closes a dialog in which the key was pressed.
+      // If Escape was pressed in a dialog, the browser closes the dialog, and the kiosk mode stays on.
       if (!(target instanceof Element && target.closest('dialog'))) setParams({ kiosk: undefined });
     };
     addEventListener('keydown', leave);

@@ -30,7 +30,7 @@ export interface Drawing {
 /** Changes what is drawn. It gets a layer for each line of the matrix, and the band of the other series if there are any. */
 export type Extend = (lines: Layer[], rest: Layer[]) => Drawing;
 
-/** Above this, lines are one device pixel wide, which browsers draw much faster. */
+/** Above this number of points, lines are one device pixel wide, which browsers draw much faster. */
 const MANY_POINTS = 10_000;
 
 /** Returns the least and the greatest height, or `[Infinity, -Infinity]` if there is none. */
@@ -41,7 +41,8 @@ export const extentOf = (layers: Pick<Layer, 'top' | 'base'>[]) =>
 function rangeOf([low, high]: [number, number], unit: Unit, threshold?: number): [number, number] {
   if (low > high) return [0, 1];
   const [min, max] = [Math.min(low, threshold ?? low), Math.max(high, threshold ?? high)];
-  // Treat rounding errors as a constant value. Whole numbers have none, but the ticks still need digits to differ in.
+  // Treat values that differ only by rounding errors as constant. Whole numbers have no rounding errors, so
+  // their tolerance is smaller, but it isn't zero, because the ticks need enough precision to differ.
   const noise = Number.isInteger(min) && Number.isInteger(max) ? 1e-13 : 1e-10;
   const size = max - min > Math.abs(max) * noise ? max - min : 0;
   // An axis of timestamps should not start at 1970.

@@ -14,14 +14,14 @@ import { clockText, currentZone, durationText, lengthText, timeText } from './ti
 import { TimeControls } from './time_controls';
 import { urlOf, useUrlState, viewTitle } from './url_state';
 
-/** A smaller error of the browser's clock misleads nobody, so it is not announced. */
+/** The smallest error of the browser's clock that causes a warning. A smaller error misleads nobody. */
 const MIN_ANNOUNCED_OFFSET_MS = 60_000;
 
 export function ClockWarning() {
   const offsetMs = useStore(clockOffsetMs);
   if (Math.abs(offsetMs) < MIN_ANNOUNCED_OFFSET_MS) return null;
-  // Half a minute is added, because the offset is measured a little too small, and 2 hours and 59 minutes
-  // would be written as 2 hours.
+  // Add half a minute, because the measured offset is slightly too small. Otherwise an offset of 3 hours,
+  // measured as 2 hours and 59 minutes, would be written as 2 hours.
   const length = lengthText(Math.abs(offsetMs) + 30_000);
   const how = `${length} ${offsetMs > 0 ? 'behind' : 'ahead of'}`;
   return <Notes notes={[`This device’s clock is ${how} the node’s. The web UI uses the node’s time.`]} />;

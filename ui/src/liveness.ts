@@ -34,7 +34,10 @@ async function watch(onReturn: () => void) {
   isWatching = false;
 }
 
-/** Waits for a response. `onReturn` is called if a silent node is back and its requests still hang. */
+/**
+ * Waits for a response, and tracks whether the node is alive. `onReturn` is called if the node responds again
+ * after an outage while earlier requests still hang.
+ */
 export async function watched(response: Promise<Response>, onReturn: () => void): Promise<Response> {
   pending++;
   if (!isWatching) watch(onReturn);
@@ -47,7 +50,7 @@ export async function watched(response: Promise<Response>, onReturn: () => void)
     }
     return arrived;
   } catch (error) {
-    // An aborted request has another type of error.
+    // A `TypeError` means a network failure. An aborted request throws another type of error.
     if (error instanceof TypeError) silentSinceMs.set(respondedMs);
     throw error;
   } finally {

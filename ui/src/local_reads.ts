@@ -1,4 +1,5 @@
-// Which requests may be served from the node's own replicas, and for which signals they must be, for lack of a quorum.
+// Decides which requests can be served from the node's own replicas, and tracks the signals that must be read
+// that way because they have no quorum.
 
 import { Store } from './store';
 
@@ -13,7 +14,10 @@ const READS: [Signal, RegExp][] = [
   ['traces', /^\.\/jaeger\/api\/v3\/(services|operations|traces\/.+)$/],
 ];
 
-/** The signal that a request reads. There is none if the route takes no read level, or the caller has chosen one. */
+/**
+ * Returns the signal that a request reads. Returns undefined if the route takes no read level, or if the
+ * request already specifies a level.
+ */
 export function signalReadBy(url: string, form: URLSearchParams | undefined): Signal | undefined {
   const [path = '', search] = url.split('?');
   if (form?.has('read') || new URLSearchParams(search).has('read')) return undefined;
@@ -22,7 +26,10 @@ export function signalReadBy(url: string, form: URLSearchParams | undefined): Si
 
 export const withLocalRead = (url: string) => `${url}${url.includes('?') ? '&' : '?'}read=local`;
 
-/** The signals that the node has failed to read at its default level. `freshness.ts` finds out when it can again. */
+/**
+ * The signals that the node has failed to read at its default level. `freshness.ts` detects when such reads
+ * succeed again.
+ */
 export const withoutQuorum = new Store<Signal[]>([]);
 
 export function noteLostQuorum(signal: Signal) {
@@ -36,8 +43,9 @@ export function noteQuorum(signal: Signal) {
 }
 
 /**
- * Returns whether a signal is read from the node's own replicas. Logs and traces follow the metrics, because
- * the node refuses a read of metrics at once, but a read of logs or traces only after seconds.
+ * Returns whether a signal is read from the node's own replicas. If metrics are read that way, logs and
+ * traces are too. The reason is that a node without a quorum refuses a read of metrics at once, but a read of
+ * logs or traces only after several seconds.
  */
 export function isReadLocally(signal: Signal): boolean {
   return withoutQuorum.get().some((lost) => lost === signal || lost === 'metrics');

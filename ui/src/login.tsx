@@ -11,24 +11,29 @@ import { pathOf } from './routes';
 import { useStore } from './store';
 import { useUrlState } from './url_state';
 
-/** Goes on after a sign-in in another tab. If there was none, the next request opens the dialog again. */
+/**
+ * Closes the dialog and repeats the requests after a sign-in in another tab. If the user didn't sign in, the
+ * next request opens the dialog again.
+ */
 function resume() {
   loginPrompt.set(undefined);
   repeatRequests();
 }
 
 function SignInLink({ url }: { url: string }) {
-  // The node wants the path without a proxy's prefix. The state also has what a link said after its `#`.
+  // The return path is built from the URL state, because the node expects it without a proxy's prefix. The
+  // state also includes the parameters that a link had after its `#`.
   const { view, params } = useUrlState();
   const back = `/${pathOf(view)}?${params}`.replace(/\?$/, '');
   const href = `${url}?return=${encodeURIComponent(back)}`;
   const needsThisTab = !isAllWorkKept();
   const leave = (event: MouseEvent) => {
-    // A stored token would take precedence over the new session.
+    // Remove any stored token, which would take precedence over the new session.
     logOut();
     if (needsThisTab || event.ctrlKey || event.metaKey || event.shiftKey)
       addEventListener('focus', resume, { once: true });
-    // The sign-in ends at the cluster's external address, and another origin has another storage.
+    // The sign-in returns to the cluster's external address. The drafts survive only if that address has the
+    // same origin, because each origin has its own storage.
     else if (new URL(url, location.href).origin === location.origin) expectReturn();
   };
   const link = { onClick: leave, ...(needsThisTab && { target: '_blank' }) };
@@ -132,7 +137,10 @@ function LoginForm({ reason, signIn }: { reason: string; signIn: Loaded<SignInSt
   );
 }
 
-/** The dialog opens once its choices are known, so that they don't move under a finger. */
+/**
+ * The dialog opens only when the available ways to log in are known, so that its buttons don't move while the
+ * user is about to tap one.
+ */
 export function Login() {
   const reason = useStore(loginPrompt);
   const signIn = useRequest(reason === undefined ? undefined : 'sign-in', (signal) =>

@@ -1,4 +1,4 @@
-// Teaches the PromQL editor, whose grammar is Prometheus's, the functions that only Quorate has.
+// Adds Quorate's own functions to the PromQL editor, which uses Prometheus's grammar.
 
 import type { Completion } from '@codemirror/autocomplete';
 import type { Diagnostic } from '@codemirror/lint';
@@ -16,17 +16,26 @@ const FUNCTIONS = new Map([
   ['outlier_score', 'Score each series of a range vector against the others: above 1 is unlike them'],
 ]);
 
-/** The grammar has a closed list of functions, so ours are parsed as this one, which also returns an instant vector. */
+/**
+ * The grammar has a fixed list of functions. Our functions are parsed as if they were this function, which
+ * also returns an instant vector.
+ */
 const STAND_IN = 'acosh';
 
 type Specializer = NonNullable<Parameters<typeof parser.configure>[0]['specializers']>[number]['from'];
 
-/** How the grammar classifies an identifier. The package exports neither these functions nor their terms. */
+/**
+ * The functions with which the grammar classifies an identifier. They are read from the parser's internals,
+ * because the package exports neither the functions nor their terms.
+ */
 const [, contextual, functionNames] = (
   parser as unknown as { specializerSpecs: [unknown, { external: Specializer }, { get: Specializer }] }
 ).specializerSpecs;
 
-/** The lowest bit of a specialized term is a flag. */
+/**
+ * Classifies our functions as the stand-in. The shift removes the lowest bit of the specialized term, which
+ * is a flag.
+ */
 const classify: Specializer = (name, stack) =>
   FUNCTIONS.has(name) ? functionNames.get(STAND_IN, stack) >> 1 : contextual.external(name, stack);
 
@@ -34,7 +43,10 @@ export const language = promQLLanguage(LanguageType.PromQL).configure({
   specializers: [{ from: contextual.external, to: classify }],
 });
 
-/** The stand-in's signature doesn't apply to our functions. The node checks their arguments when the query runs. */
+/**
+ * Returns false for a diagnostic about the stand-in, whose signature doesn't apply to our functions. The node
+ * checks their arguments when the query runs.
+ */
 export const applies = ({ message }: Diagnostic) => !message.includes(`"${STAND_IN}"`);
 
 /** Adds our functions wherever Prometheus's are offered. */

@@ -4,7 +4,10 @@ import type { Labels } from '../api';
 
 const STRING_OR_GAP = /"(?:[^"\\]|\\[\s\S])*"|'(?:[^'\\]|\\[\s\S])*'|`[^`]*`|((?:\s|#.*)+)/g;
 
-/** Removes comments and line breaks outside of strings. A comment would swallow a bracket that is appended to it. */
+/**
+ * Removes comments and line breaks outside of strings. Otherwise, a bracket that is appended to the
+ * expression could end up in a comment.
+ */
 export const oneLine = (expression: string) =>
   expression.replace(STRING_OR_GAP, (text, gap) => (gap ? ' ' : text)).trim();
 
@@ -30,7 +33,10 @@ const METADATA = ['__name__', '__type__', '__unit__'];
 export const withoutMetadata = (labels: Labels): Labels =>
   Object.fromEntries(Object.entries(labels).filter(([name]) => !METADATA.includes(name)));
 
-/** A series with these labels. In a replacement, `$$` stands for a dollar sign. */
+/**
+ * Returns an expression for one series with these labels. Dollar signs are doubled, because `label_replace`
+ * would expand them.
+ */
 const vectorWith = (labels: Labels) =>
   Object.entries(withoutMetadata(labels)).reduce(
     (inner, [name, value]) =>
@@ -38,7 +44,10 @@ const vectorWith = (labels: Labels) =>
     'vector(1)',
   );
 
-/** Keeps only these series of an expression's result, so that the node doesn't send thousands of others. */
+/**
+ * Restricts an expression's result to the given series, so that the node doesn't send thousands of other
+ * series.
+ */
 export const restricted = (expression: string, series: Labels[]) =>
   `(${oneLine(expression)}) and ignoring (${METADATA.join(', ')}) (${series.map(vectorWith).join(' or ')})`;
 

@@ -4,17 +4,17 @@ import type { ComponentChildren } from 'preact';
 import { StatusIcon } from '../components';
 import { count } from '../units';
 
-/** The most outliers that are listed. Further ones are only counted. */
+/** The maximum number of outliers that are listed. Further outliers are only counted. */
 export const MAX_OUTLIERS = 10;
 
-/** Rounds away from the threshold, so that a score above 1 never reads as 1. */
+/** Formats a score. It is rounded up, so that a score above the threshold of 1 is never shown as 1. */
 export const scoreText = (score: number) =>
   score >= 1_000 ? 'score over 999' : `score ${Math.ceil(score * 10) / 10}`;
 
 interface VerdictProps {
   unlike: number;
   compared: number;
-  /** What was compared, in the plural. */
+  /** A plural noun for the things that were compared. */
   what: string;
   /** The list items of the outliers. */
   children: ComponentChildren;

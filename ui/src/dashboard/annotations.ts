@@ -47,7 +47,7 @@ export const isPosted = ({ builtIn, datasource }: Json) =>
     /^(-- )?grafana( --)?$/i.test(text(name)),
   );
 
-/** Older files have the keys of `target` in the layer itself. */
+/** Returns the layer's `target`. Older files have the keys of `target` in the layer itself. */
 export const targetOf = (layer: Json): Json => ({
   ...layer,
   ...Object.fromEntries(Object.entries(object(layer['target'])).filter(([, value]) => value !== '')),
@@ -92,8 +92,8 @@ async function posted(
   } else search.set('dashboardUID', uid);
   const found: Annotation[] = await request(`./api/annotations?${search}`, { signal }).then(
     (response) => response.json(),
-    // A cluster stores no annotations until its upgrade is finalized, and a node of an earlier release lacks
-    // the route.
+    // Treat two errors as an empty list: a cluster stores no annotations until its upgrade is finalized, and
+    // a node of an earlier release lacks the route.
     (error) => (error.code === 'disabled' || error.status === 404 ? [] : Promise.reject(error)),
   );
   if (found.length === wanted) notes.push(`Only the newest ${count(wanted)} are shown.`);
@@ -107,7 +107,10 @@ async function posted(
   }));
 }
 
-/** As in Grafana, each run of positive values is one annotation, and so is each line. */
+/**
+ * Finds the annotations in a query's result. As in Grafana, each run of positive values becomes one
+ * annotation, and so does each log line.
+ */
 function foundIn(layer: Json, frames: Frame[], stepMs: number, scope: Scope): Found[] {
   const target = targetOf(layer);
   const keys = text(target['tagKeys']).split(/\s*,\s*/);
@@ -165,7 +168,7 @@ async function queried(
   return foundIn(layer, frames, stepOf(queries[0]), scope);
 }
 
-/** The marks of some layers, and sentences about those that are missing. */
+/** Loads the marks of the given layers. Also returns notes about annotations that are missing. */
 export async function marksOf(
   layers: Json[],
   setting: Setting,
@@ -179,7 +182,7 @@ export async function marksOf(
       ? posted(layer, setting, own, signal)
       : queried(layer, setting, own, signal)
     ).catch((error) => {
-      // The view says so already if the node doesn't respond.
+      // If the node doesn't respond, the view already shows a warning, so no note is added.
       if (!silentSinceMs.get()) own.push(messageOf(error));
       return [];
     });

@@ -4,7 +4,10 @@ import { Store, useStore } from '../store';
 import { urlState } from '../url_state';
 import type { Summary } from './requests';
 
-/** A dashboard's folder is one of its tags, so it is kept wherever the file goes. */
+/**
+ * The prefix of the tag that names a dashboard's folder. As a tag, the folder is preserved when the file is
+ * exported or copied.
+ */
 export const FOLDER = 'folder:';
 
 export const folderOf = (tags: string[]) =>
@@ -18,7 +21,10 @@ export const withFolder = (tags: string[], folder: string) => [
   ...(folder ? [FOLDER + folder] : []),
 ];
 
-/** The dashboards that have all words in their title or tags, and all of the tags. */
+/**
+ * Returns the dashboards that have every search word in their title or tags, and that have every tag of the
+ * filter.
+ */
 export function matching(all: Summary[], filter: { search: string; tags: string[] }): Summary[] {
   const words = filter.search.toLowerCase().split(/\s+/);
   return all.filter(({ title, tags }) => {
@@ -31,7 +37,7 @@ const changes = new Store(0);
 
 const starredKey = () => `quorate-starred ${urlState().params.get('tenant') ?? ''}`;
 
-/** A uid has no space. */
+/** The uids are separated by spaces, which a uid can't contain. */
 const starred = () => (localStorage.getItem(starredKey()) ?? '').split(' ').filter(Boolean);
 
 /** The uids of the tenant's favourites. */

@@ -6,7 +6,10 @@ import { keepingName, rowsOf } from './transformations/columns';
 import { joinByField } from './transformations/joins';
 import { repeatsTimes } from './transformations/samples';
 
-/** Series get a column each beside their common times. Tables stay as they are. */
+/**
+ * Joins several series into one table, with a column of times and a column for each series. Tables are not
+ * changed.
+ */
 export function tablesOf(frames: Frame[]): Frame[] {
   const named = frames.map((frame) => ({
     ...frame,

@@ -1,4 +1,4 @@
-// Changes to a dashboard. Each returns a new model, and keeps the keys that it doesn't know.
+// Changes to a dashboard. Each function returns a new model, and preserves unknown keys.
 
 import type { Json } from './frame';
 import { type Box, COLUMNS, fitted, heightOf, inserted, stacked } from './grid';
@@ -6,7 +6,7 @@ import { type Model, type Panel, partsOf, type Section } from './model';
 import { object, objects } from './read';
 import { isForLoki, referenceTo, sourcesOf } from './sources';
 
-/** The version whose panels the editor writes. */
+/** The schema version in which the editor writes panels. */
 const SCHEMA_VERSION = 39;
 
 export function newUid(): string {
@@ -26,8 +26,9 @@ export function withValue(json: Json, [key = '', ...rest]: string[], value: unkn
 }
 
 /**
- * Applies a change that was made to the `converted` form of a panel. A conversion loses some options of an old type, so a
- * new title or query leaves the type as it is.
+ * Applies a change that was made to the `converted` form of a panel. Converting a panel of an old type loses
+ * some options. So if only the title, the queries or the data source have changed, the change is applied to
+ * the original panel.
  */
 export function withConvertedChange(panel: Json, converted: Json, changed: Json): Json {
   const keys = Object.keys({ ...converted, ...changed }).filter((key) => converted[key] !== changed[key]);
@@ -68,7 +69,10 @@ function nextTo(box: Box, panels: Panel[]): Box {
   return beside.x + box.w <= COLUMNS && !panels.some(overlaps) ? beside : { ...box, y: box.y + box.h };
 }
 
-/** In Grafana, a new panel should follow the dashboard's choice of a data source. */
+/**
+ * Returns the data source for a new panel. It refers to the dashboard's data source variable, if there is
+ * one, so that the panel follows that variable in Grafana.
+ */
 function dataSourceOf({ dashboard }: Model, panel: Json): Json {
   const sources = sourcesOf(dashboard);
   const ofLogs = objects(panel['targets']).map((target) => isForLoki(panel, target, sources));
@@ -78,7 +82,10 @@ function dataSourceOf({ dashboard }: Model, panel: Json): Json {
   return datasource['uid'] ? { datasource } : {};
 }
 
-/** Adds a panel at the end of the section at `index`, or else of the first, which every viewer sees. */
+/**
+ * Adds a panel at the end of the section at `index`. By default, the panel goes into the first section, which
+ * is created if necessary so that it is neither collapsed nor repeated.
+ */
 export function withNewPanel(model: Model, given: Json, index?: number): Model {
   const json = { ...dataSourceOf(model, given), ...given };
   const first = model.sections[0];
@@ -114,7 +121,10 @@ export function withSection(model: Model, id: number, index: number): Model {
   return withBox(model, id, { ...box, y: heightOf(model.sections[index]?.panels ?? []) }, index);
 }
 
-/** Replaces the sections that have a row. The panels of those that are gone join the panels without a row, at the top. */
+/**
+ * Replaces the sections that have a row. The panels of removed rows move to the section without a row, at the
+ * top.
+ */
 export function withRows(model: Model, rows: Section[]): Model {
   const kept = new Set(rows.map(({ row }) => row?.id));
   const loose = stacked(
@@ -149,7 +159,10 @@ export function withBox(model: Model, id: number, box: Box, index = sectionOf(mo
   return withPanels(model, index, (panels) => inserted(others(panels), moved, panel.box));
 }
 
-/** Moves a panel past its neighbour above (-1) or below (1). Without one, it moves into the next section. */
+/**
+ * Moves a panel past its neighbour above (-1) or below (1). If there is no such neighbour, the panel moves
+ * into the adjacent section.
+ */
 export function withStep(model: Model, id: number, direction: -1 | 1): Model {
   const index = sectionOf(model, id);
   const box = panelOf(model, id)?.box;

@@ -69,7 +69,8 @@ export function panelOfChart(chart: ExploredChart, title: string): Json {
     ...(logarithmic ? { scaleDistribution: { type: 'log', log: 10 } } : {}),
   };
   const fieldConfig = { defaults: { unit, custom }, overrides: [] };
-  // The automatic legend would write a metric's name as the label `__name__`.
+  // Avoid the automatic legend if series have metric names, because it would write them as the label
+  // `__name__`.
   const legendFormat = chart.hasNames ? '' : '__auto';
   return { type: 'timeseries', ...common({ legendFormat }), fieldConfig };
 }

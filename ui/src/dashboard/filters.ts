@@ -8,7 +8,7 @@ import { list, objects, text, Unsupported } from './read';
 const MAX_LENGTH = 1_000_000;
 
 export const OPERATORS = ['=', '!=', '=~', '!~'];
-/** Grafana's "one of" and "not one of". */
+/** Maps Grafana's operators "one of" and "not one of" to PromQL's operators. */
 const OF_LISTS = new Map([
   ['=|', '=~'],
   ['!=|', '!~'],
@@ -29,7 +29,7 @@ export const filtersIn = (given: unknown): Filter[] =>
     return { key: text(filter['key']), operator, values: values.map((value) => text(value)) };
   });
 
-/** Grafana's URLs have these words in place of their delimiters. */
+/** The escape sequences for delimiters in Grafana's URLs. */
 const ESCAPES = { '|': '__gfp__', ',': '__gfc__', '#': '__gfh__' };
 
 /** Writes a filter as in Grafana's URLs: `job|=|node`. */
@@ -47,7 +47,10 @@ export function parseFilter(given: string): Filter {
   return { key, operator, values };
 }
 
-/** Throws `Unsupported`, because a query without the filter would show other series. */
+/**
+ * Converts a filter into a label matcher. Throws `Unsupported` for an unknown operator, because ignoring the
+ * filter would show the wrong series.
+ */
 function matcherOf({ key, operator, values }: Filter): string {
   const ofList = OF_LISTS.get(operator);
   if (!ofList && !OPERATORS.includes(operator))

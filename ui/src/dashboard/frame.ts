@@ -4,7 +4,7 @@ import type { Labels } from '../api';
 import type { Line } from '../logs/lines';
 import type { Exemplar } from '../traces/exemplars';
 
-/** An object of a dashboard file. The file is foreign text, so no value in it has a guaranteed type. */
+/** An object of a dashboard file. The file is untrusted input, so no value in it has a guaranteed type. */
 export type Json = { readonly [key: string]: unknown };
 
 /** A time is in milliseconds. `null` is a missing value, and NaN is a value. */

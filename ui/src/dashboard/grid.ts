@@ -22,7 +22,10 @@ export function fitted({ x, y, w, h }: Box): Box {
   return { x: within(x, 0, COLUMNS - width), y: Math.max(0, y), w: width, h: within(h, 1, MAX_HEIGHT) };
 }
 
-/** The columns of a panel on a tablet, where small panels are twice as wide and the others follow them in order. */
+/**
+ * Returns a panel's width in columns on a tablet, where small panels are twice as wide and larger panels take
+ * half or all of the width.
+ */
 export const tabletColumns = ({ w }: Box) => (w <= 6 ? Math.max(4, 2 * w) : w <= 12 ? 12 : COLUMNS);
 
 export const inReadingOrder = <T extends Boxed>(items: readonly T[]): T[] =>
@@ -45,12 +48,15 @@ export function stacked<T extends Boxed>(items: readonly T[]): T[] {
 
 const shareColumn = (a: Box, b: Box) => a.x < b.x + b.w && b.x < a.x + a.w;
 
-/** Inserts an item among others, and pushes down those that are in its way. `from` is where it was among them. */
+/**
+ * Inserts an item among others, and pushes down the items that are in its way. `from` is the item's previous
+ * box, if it is being moved.
+ */
 export function inserted<T extends Boxed>(others: readonly T[], item: T, from?: Box): T[] {
   const [above, below]: [T[], T[]] = [[], []];
   for (const other of inReadingOrder(others)) {
     const { box } = other;
-    // What was below the item moves up when it leaves.
+    // Items below the previous box move up when the item leaves that box.
     const rise = from && box.y > from.y && shareColumn(box, from) ? from.h : 0;
     const isInTheWay = shareColumn(box, item.box) && box.y - rise + box.h / 2 > item.box.y;
     (isInTheWay || below.some((pushed) => shareColumn(pushed.box, box)) ? below : above).push(other);

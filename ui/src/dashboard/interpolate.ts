@@ -3,12 +3,12 @@
 import type { Filter } from './filters';
 import { dateText } from './panels/dates';
 
-/** The value by which files and URLs select all values of a variable. */
+/** The special value that stands for "All" in files and URLs. */
 export const ALL = '$__all';
 
 /**
- * The longest text after variables are filled in. Variables can contain each other, so a small file could
- * otherwise make a huge text.
+ * The maximum length of a text after variables are filled in. Variables can contain each other, so a small
+ * file could otherwise make a huge text.
  */
 const MAX_LENGTH = 1_000_000;
 
@@ -19,14 +19,17 @@ export interface Option {
 
 /** What a variable stands for. */
 export interface Binding {
-  /** The selected options, which are all of them if `isAll`. */
+  /** The selected options. If `isAll` is set, these are all options. */
   selected: Option[];
   isAll?: boolean;
   /** The text that replaces the values if `isAll` is set. This text is never escaped. */
   allValue?: string;
   /** Whether the variable can have several values. A query then gets a regular expression, even for one value. */
   isMulti?: boolean;
-  /** Whether `selected` lacks values, because they couldn't all be found. A query would select the wrong series. */
+  /**
+   * Whether `selected` is incomplete, because not all values could be found. A query with this variable would
+   * select the wrong series.
+   */
   isIncomplete?: boolean;
   /** The ad hoc filters that the variable adds to every query in one language. */
   adHoc?: { isForLoki: boolean; filters: Filter[] };
@@ -70,8 +73,8 @@ function timeText(ms: number, format: string): string {
 }
 
 /**
- * Filters the parameters of `${__url.params}`. Keeps only those in `names` if `areKept` is set, and otherwise
- * only the others.
+ * Filters the parameters of `${__url.params}`. Keeps the parameters in `names` if `areKept` is set, and
+ * otherwise removes them.
  */
 function chosenParams(search: string, names: string, areKept: boolean): string {
   const kept = [...new URLSearchParams(search)].filter(
@@ -134,7 +137,10 @@ function formatted(name: string, binding: Binding, format: string): string {
 
 type Formatter = (name: string, binding: Binding, format: string | undefined, at: number) => string;
 
-/** The parameters of a URL that select what the variables of a scope have, also in the copy of a repeated panel. */
+/**
+ * Returns URL parameters that select the current values of a scope's variables. In a copy of a repeated
+ * panel, these are the copy's values.
+ */
 const allVariables = (scope: Scope): string =>
   [...scope]
     .filter(
@@ -144,7 +150,7 @@ const allVariables = (scope: Scope): string =>
     .map(([name, binding]) => formatted(name, binding, 'queryparam'))
     .join('&');
 
-/** A reference to an unknown variable stays as it is. */
+/** Replaces the references to variables in a text. A reference to an unknown variable is left unchanged. */
 function filled(text: string, scope: Scope, formatter: Formatter) {
   let length = text.length;
   return text.replace(REFERENCE, (reference, bare, old, oldFormat, braced, newFormat, at: number) => {
@@ -174,7 +180,10 @@ export function displayed(text: string, scope: Scope, format = 'text'): string {
   }
 }
 
-/** A comment, or a string with the operator before it if that compares exactly. A string may lack its end. */
+/**
+ * Matches a comment or a string. If the string follows `=` or `!=`, the match includes the `=`. A string may
+ * be unterminated.
+ */
 const LEXEME = /#.*|(=\s{0,100})?("(?:[^"\\]|\\[\s\S])*"?|'(?:[^'\\]|\\[\s\S])*'?|`[^`]*`?)/g;
 
 /**
@@ -191,19 +200,20 @@ function escaped(value: string, quote: string | undefined): string {
 interface Dialect {
   lexeme: RegExp;
   alternatives: (values: string[]) => string;
-  /** Writes the value of a variable that can't have several. */
+  /** Formats the value of a single-value variable. */
   single: (value: string, quote: string | undefined) => string;
 }
 
 const PROMQL: Dialect = { lexeme: LEXEME, alternatives: grouped, single: escaped };
 
-/** What may stand between the double quotes of a string in Go. */
+/** Matches the valid contents of a double-quoted string in Go. */
 const STRING_BODY =
   /^(?:[^"\\\n]|\\(?:[abfnrtv\\"]|x[\da-fA-F]{2}|u[\da-fA-F]{4}|U[\da-fA-F]{8}|[0-3][0-7]{2}))*$/;
 
 /**
- * Loki's data source puts no parentheses around alternatives. It doesn't escape a single value, so files have values such
- * as `\\d+`. Only a value that would break its string is escaped here.
+ * Loki's data source puts no parentheses around alternatives. It doesn't escape the value of a single-value
+ * variable either, so files contain values that are already escaped, such as `\\d+`. A value is therefore
+ * escaped only if it would make its string invalid.
  */
 export const LOGQL: Dialect = {
   lexeme: /#.*|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)|(=\s{0,100})?("(?:[^"\\]|\\[\s\S])*"?|`[^`]*`?)/g,
@@ -212,8 +222,9 @@ export const LOGQL: Dialect = {
 };
 
 /**
- * Fills variables into a query. A variable that can have several values becomes a regular expression, unless it has one
- * and follows `=` or `!=`, where that would match nothing. Throws if values are missing or the result is too long.
+ * Fills variables into a query. A multi-value variable becomes a regular expression. The exception is a
+ * variable that has exactly one value selected and follows `=` or `!=`, where a regular expression would
+ * match nothing. Throws if values are missing or the result is too long.
  */
 export function interpolateQuery(query: string, scope: Scope, dialect = PROMQL): string {
   const lexemes = query.matchAll(dialect.lexeme);

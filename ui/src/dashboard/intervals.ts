@@ -8,7 +8,7 @@ const [SECOND, MINUTE, HOUR, DAY] = [1e3, 60e3, 3_600e3, 86_400e3];
 const UNITS_MS = { y: 365 * DAY, M: 30 * DAY, w: 7 * DAY, d: DAY, h: HOUR, m: MINUTE, s: SECOND, ms: 1 };
 type TimeUnit = keyof typeof UNITS_MS;
 
-/** The API refuses a range query with more steps. */
+/** The maximum number of steps that the API accepts in a range query. */
 const MAX_STEPS = 11_000;
 
 /** Parses `1m`, `1m30s`, `30` (seconds) or the older `>1m`. */
@@ -32,7 +32,10 @@ const ROUND_MS = [
   ...[1, 2, 5, 10, 15, 20, 30].map((count) => count * MINUTE),
   ...[1, 2, 3, 6].map((count) => count * HOUR),
 ];
-/** From half a day on, Grafana doesn't take the nearest interval. Each pair is a limit and the interval below it. */
+/**
+ * For long intervals, Grafana uses this table instead of rounding to the nearest interval. Each pair is an
+ * upper limit and the interval to use below that limit.
+ */
 const LONG_MS = [
   [9 * HOUR, 6 * HOUR],
   [DAY, 12 * HOUR],
@@ -48,9 +51,9 @@ export function roundInterval(ms: number): number {
 
 export interface Resolution {
   maxDataPoints: number;
-  /** The least interval of the panel. */
+  /** The panel's minimum interval. */
   panelMs?: number | undefined;
-  /** The least step of the query, which also counts as its scrape interval. */
+  /** The query's minimum step, which also counts as its scrape interval. */
   queryMs?: number | 'rate' | undefined;
   factor?: number | undefined;
   /** The interval of the panel's fastest series, if it was measured. */
@@ -74,7 +77,8 @@ export function intervalsOf({ fromMs, toMs }: Span, resolution: Resolution) {
   const scrapeMs = Math.round(Math.max(givenMs || DEFAULT_SCRAPE_MS, slowestMs));
   const rateStepMs = Math.round(queryMs === 'rate' ? plainMs : ofPanelMs);
   const stepMs = queryMs === 'rate' ? rateIntervalMs(rateStepMs, scrapeMs) : Math.round(plainMs * factor);
-  // As in Grafana, the rate interval follows the panel's step, and `$__interval` the query's.
+  // As in Grafana, the rate interval is based on the panel's step, and `$__interval` is based on the query's
+  // step.
   const { __interval = '', __interval_ms = '' } = intervalValues({ stepMs, rangeMs });
   const ofPanel = intervalValues({ stepMs: rateStepMs, rangeMs, scrapeMs });
   return { stepMs, values: { ...ofPanel, __interval, __interval_ms, __auto: __interval } };
@@ -88,7 +92,7 @@ export function lokiIntervalsOf({ fromMs, toMs }: Span, resolution: Resolution, 
   const { maxDataPoints, panelMs = 0, queryMs, factor = 1 } = resolution;
   const rangeMs = toMs - fromMs;
   const ofPanelMs = Math.round(Math.max(roundInterval(rangeMs / maxDataPoints), panelMs));
-  // The steps reach beyond both ends of the range.
+  // Leave room for three more steps, because the steps extend beyond both ends of the range.
   const safeMs = rangeMs / (MAX_STEPS - 3);
   const givenMs = queryMs === 'rate' ? undefined : queryMs;
   const stepMs = Math.ceil(givenMs ? givenMs * factor : Math.max(ofPanelMs * factor, safeMs));
@@ -97,7 +101,7 @@ export function lokiIntervalsOf({ fromMs, toMs }: Span, resolution: Resolution, 
   return { stepMs, values: { ...values, __auto, __from: fromMs, __to: toMs } };
 }
 
-/** The built-in variables that follow the step. Only a query knows their values. */
+/** Matches the built-in variables that depend on the step. Their values are known only within a query. */
 export const STEP_VARIABLE = /^__((rate_)?interval(_ms)?|auto)$/;
 
 /** The values of all built-in variables of a time range. */
@@ -114,7 +118,10 @@ export interface DashboardTime extends Span {
   nowMs?: number | undefined;
 }
 
-/** The range of a panel with `timeFrom` and `timeShift`, and the words that tell the reader. Throws if one is invalid. */
+/**
+ * Returns the time range of a panel with `timeFrom` and `timeShift`, and a text that describes it to the
+ * user. Throws if either setting is invalid.
+ */
 export function panelSpan(time: DashboardTime, timeFrom: string, timeShift: string): [Span, string] {
   const { nowMs, zone, calendar } = time;
   let { fromMs, toMs } = time;

@@ -1,11 +1,12 @@
 // The addresses that a dashboard links to.
 
-/** The dashboard that one of Grafana's paths names, such as `/d/UID/slug`. */
+/** Matches the path of a dashboard in Grafana, such as `/d/UID/slug`. */
 const GRAFANA_PATH = /^\.?\/?d\/([\w.-]+)(?:\/[^?#]*)?(?:\?([^#]*))?(?:#.*)?$/;
 
 /**
- * The address for a link of a file, with `added` among its parameters unless it sets them itself. Only http, https and
- * relative addresses have one. `pageParams` go only to the page's own views.
+ * Resolves a link of a dashboard file. Returns undefined unless the link is http, https or relative. The
+ * parameters in `added` are appended, except those that the link already sets. `pageParams` are appended in
+ * the same way, but only if the link leads to a view of the web UI.
  */
 export function addressOf(
   given: string,
@@ -23,6 +24,6 @@ export function addressOf(
   const own = new Set(url.searchParams.keys());
   for (const [name, value] of [...added, ...(isOwn ? pageParams : [])])
     if (!own.has(name)) url.searchParams.append(name, value);
-  // The page follows such a link without loading again.
+  // A link within the web UI stays relative, so that following it doesn't reload the page.
   return isOwn ? `./${url.href.slice(folder.length).replace(/&$/, '')}` : url.href;
 }

@@ -1,4 +1,4 @@
-// What Loki's data source asks of the API, and the frames that it makes of lines.
+// The requests that Loki's data source sends to the API, and the frames that it builds from log lines.
 
 import type { Labels } from '../api';
 import { type Line, msOf, nsOf } from '../logs/lines';
@@ -33,7 +33,10 @@ function allLabelsOf({ labels, metadata, parsed }: Line): Labels {
   return Object.fromEntries(all.sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** The fields have the names and the order that Grafana gives them, because transformations name them. */
+/**
+ * Builds a frame from log lines. The fields have the same names and order as in Grafana, because
+ * transformations refer to them.
+ */
 export function frameOfLines(refId: string, query: string, lines: Line[]): Frame {
   const byId = new Map(lines.map((line, at) => [`${line.timeNs}_${refId}${at}`, line]));
   return {

@@ -29,7 +29,7 @@ export interface Section {
 }
 
 export interface Model {
-  /** The response or resource of Grafana's API that has the dashboard at `key`, if the file is one. */
+  /** Set if the file is a response or a resource of Grafana's API, which holds the dashboard under `key`. */
   wrapper?: { file: Json; key: 'dashboard' | 'spec' };
   dashboard: Json;
   sections: Section[];
@@ -39,7 +39,7 @@ export const ROW_BOX: Box = { x: 0, y: 0, w: COLUMNS, h: 1 };
 
 function childrenOf(parent: Json, key: string, path: string): { json: Json; path: string }[] {
   return list(parent[key]).flatMap((json, index) =>
-    // Old versions of Grafana saved the copies of what is repeated.
+    // Skip the copies of repeated panels and rows, which old versions of Grafana saved in the file.
     isObject(json) && !json['repeatPanelId'] && !json['repeatRowId']
       ? [{ json, path: `${path}/${key}/${index}` }]
       : [],
@@ -51,7 +51,10 @@ function heightIn(json: Json): number | undefined {
   return pixels ? Math.max(3, Math.ceil(pixels / ROW_PX)) : undefined;
 }
 
-/** The panels in `parent`. One without `gridPos` follows the one before it, and is as wide as its `span` of 12. */
+/**
+ * Returns the panels in `parent`. A panel without `gridPos` is placed after the previous panel. Its width
+ * comes from `span`, which counts twelfths of the dashboard's width.
+ */
 function panelsIn(parent: Json, path: string): Panel[] {
   let last: Box = { x: 0, y: 0, w: 0, h: 0 };
   return childrenOf(parent, 'panels', path).map((child) => {
@@ -127,7 +130,7 @@ function assignIds(parts: Panel[]) {
 function resolveLibrary(parts: Panel[], { __elements: elements }: Json) {
   const models = new Map<string, Json>();
   for (const element of objects(isObject(elements) ? Object.values(elements) : elements)) {
-    // Once it is edited, the panel must not refer to the library, or Grafana would discard the change.
+    // Remove the reference to the library. If an edited panel kept it, Grafana would discard the change.
     const { libraryPanel: _, ...model } = object(element['model']);
     const uid = text(element['uid']);
     if (uid && !['', 'row'].includes(text(model['type']))) models.set(uid, model);
@@ -155,7 +158,10 @@ export function modelOf(source: string): Model {
   return { ...(key ? { wrapper: { file, key } } : {}), dashboard, sections };
 }
 
-/** Writes the file of a model. Old rows become today's; every other key stays as it is. */
+/**
+ * Serialises a model. Rows of old schemas are written in the current format, and every other key is
+ * unchanged.
+ */
 export function sourceOf({ wrapper, dashboard, sections }: Model): string {
   let top = 0;
   const written = ({ id, json, library, box }: Panel): Json => {

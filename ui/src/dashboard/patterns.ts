@@ -4,11 +4,11 @@ import { Unsupported } from './read';
 import { type Budget, compile, type Program, Refused, search } from './regex';
 
 /**
- * The most steps that one expression may take before the page handles events again. They take about a fifth
- * of a second.
+ * The maximum number of steps that one expression may take per turn of the event loop. These steps take about
+ * a fifth of a second.
  */
 const MAX_STEPS = 10_000_000;
-/** The most steps that all expressions together may take before the page handles events again. */
+/** The maximum number of steps that all expressions together may take per turn of the event loop. */
 const MAX_STEPS_OF_ALL = 3 * MAX_STEPS;
 /** Compiling a character takes about as long as this many steps. */
 const STEPS_TO_COMPILE = 100;
@@ -25,7 +25,7 @@ interface Pattern {
   replace(text: string, replacement: string): string;
 }
 
-/** The steps that were taken since the page last handled events. */
+/** The steps that were taken in the current turn of the event loop. */
 let spent: { all: number; bySource: Map<string, number> } | undefined;
 
 function refusal(source: string, why: string): Unsupported {

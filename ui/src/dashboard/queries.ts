@@ -30,15 +30,18 @@ import { number, objects, text } from './read';
 import { isForLoki, NO_SOURCES } from './sources';
 
 const MAX_QUERIES = 100;
-/** The most characters of a panel's queries and legends together, with the variables filled in. */
+/** The maximum total length of a panel's queries and legends, with the variables filled in. */
 const MAX_LENGTH = 1_000_000;
 const MAX_RANGE_SERIES = 500;
 const MAX_INSTANT_SERIES = 5_000;
-/** A range query with many steps may return fewer series. */
+/**
+ * The maximum number of points in the result of a range query. A query with many steps may therefore return
+ * fewer series.
+ */
 const MAX_POINTS = 1_000_000;
 /** The default of Loki's data source. */
 export const DEFAULT_MAX_LINES = 1_000;
-/** Loki's data source ignores any other `resolution`. */
+/** The valid values of `resolution`. Loki's data source ignores any other value. */
 const RESOLUTIONS = [1, 2, 3, 4, 5, 10];
 
 /** The times at which a range query is evaluated. */
@@ -76,7 +79,7 @@ export interface LineQuery {
 
 export type Query = SampleQuery | LineQuery;
 
-/** A target's PromQL or LogQL, or else the metrics query that it has for Tempo. */
+/** Returns a target's PromQL or LogQL. If it has neither, returns its TraceQL metrics query. */
 export function queryTextOf({ expr, query, queryType }: Json): string {
   const isTraced = ['', 'traceql'].includes(text(queryType)) && isTraceMetrics(text(query));
   return text(expr) || (isTraced ? text(query) : '');
@@ -96,11 +99,11 @@ export const isInstant = (target: Json) =>
 export const isLokiInstant = ({ queryType, instant }: Json) =>
   queryType === 'instant' || (queryType !== 'range' && instant === true);
 
-/** `A` to `Z`, then `AA`. */
+/** Returns the `refId` for an index: `A` to `Z`, then `AA` and so on. */
 const letters = (index: number): string =>
   (index < 26 ? '' : letters(Math.floor(index / 26) - 1)) + String.fromCharCode(65 + (index % 26));
 
-/** The panel's targets. Each that lacks a `refId` gets the first free one. */
+/** Returns the panel's targets. A target without a `refId` gets the first unused `refId`. */
 export function targetsOf(panel: Json): Json[] {
   const targets = objects(panel['targets']);
   const taken = new Set(targets.map((target) => target['refId']));
@@ -112,7 +115,10 @@ export function targetsOf(panel: Json): Json[] {
   });
 }
 
-/** Parses a query's least interval. A built-in variable sets no limit there, except for `$__rate_interval`. */
+/**
+ * Parses a query's minimum interval. A built-in variable means that there is no minimum, except for
+ * `$__rate_interval`.
+ */
 function leastInterval(given: unknown, scope: Scope): Resolution['queryMs'] {
   const filled = interpolate(text(given), without(scope, STEP_VARIABLE)).trim();
   if (/^\$\{?__rate_interval\}?$/.test(filled)) return 'rate';
@@ -123,7 +129,10 @@ function leastInterval(given: unknown, scope: Scope): Resolution['queryMs'] {
   return ms;
 }
 
-/** Steps are multiples of their length in the time zone, so that a refresh moves no point. */
+/**
+ * Returns the steps of a query. They are aligned to multiples of the step in the time zone, so that points
+ * don't shift on a refresh.
+ */
 function stepsOf({ fromMs, toMs }: Span, stepMs: number, zone: Zone): Steps {
   const aheadMs = offsetMs(toMs, zone);
   const [first = 0, last = 0] = [fromMs, toMs].map((ms) => Math.floor((ms + aheadMs) / stepMs));
@@ -143,7 +152,10 @@ interface Setting {
   sampling: Sampling;
 }
 
-/** The value of a variable can be a built-in one, such as `$__rate_interval`. */
+/**
+ * Fills in the built-in variables. They can come from the value of another variable, which may be
+ * `$__rate_interval`, for example.
+ */
 const withBuiltIns = (query: string, values: Record<string, string | number>) =>
   interpolate(query, withValues(new Map(), values));
 
@@ -163,7 +175,7 @@ function lokiQueryOf(target: Json, { scope, span, width, maxDataPoints, panelMs 
   const resolution = {
     maxDataPoints: Math.max(1, maxDataPoints || width),
     panelMs,
-    // `$__range` is that of the panel.
+    // `$__range` refers to the panel's time range.
     queryMs: leastInterval(target['step'], withValues(scope, builtIns(span, { maxDataPoints: width }))),
     factor: RESOLUTIONS.find((factor) => factor === number(target['resolution'])),
   };
@@ -224,7 +236,9 @@ function sampleQueriesOf(
   ];
 }
 
-/** Grafana leaves a query in the other panels, but doesn't run it. */
+/**
+ * Returns whether a panel runs queries. Grafana keeps a query in text and list panels, but doesn't run it.
+ */
 export const hasQueries = ({ type }: Json) => !['text', 'alertlist', 'dashlist'].includes(text(type));
 
 /** The queries of a panel that is `width` pixels wide. Throws if the panel has an invalid setting. */

@@ -13,7 +13,7 @@ export const objects = (value: unknown): Json[] => list(value).filter(isObject);
 
 export const text = (value: unknown, absent = ''): string => (typeof value === 'string' ? value : absent);
 
-/** Old files have numbers as strings. */
+/** Reads a number. Also accepts a string, because old files store numbers as strings. */
 export function number(value: unknown): number | undefined {
   const found = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
   return typeof found === 'number' && Number.isFinite(found) ? found : undefined;
@@ -22,7 +22,7 @@ export function number(value: unknown): number | undefined {
 /** A panel needs something that Quorate doesn't have. The message names it, as in `the panel type "geomap"`. */
 export class Unsupported extends Error {}
 
-/** What to tell the user about anything that was thrown. */
+/** Returns the message to show the user for any thrown value. */
 export const messageOf = (error: unknown): string =>
   error instanceof Unsupported
     ? `Quorate doesn’t support ${error.message}.`

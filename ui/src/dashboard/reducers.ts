@@ -38,7 +38,9 @@ function median(numbers: number[]): number {
   return ((all[Math.floor(middle)] ?? 0) + (all[Math.ceil(middle)] ?? 0)) / 2;
 }
 
-/** The sum of the increases. Grafana leaves out the one that follows a fall. */
+/**
+ * Returns the sum of the increases. As in Grafana, an increase that directly follows a decrease is left out.
+ */
 const delta = (numbers: number[]) =>
   sum(steps(numbers).filter((step, at, all) => step >= 0 && (all[at - 1] ?? 0) >= 0));
 
@@ -102,7 +104,7 @@ const find = (id: string) => REDUCERS.get(ALIASES.get(id) ?? id);
 
 export const isReducer = (id: string): boolean => find(id) !== undefined;
 
-/** Throws `Unsupported` for an unknown id. */
+/** Applies a calculation to values. Throws `Unsupported` for an unknown id. */
 export function reduce(id: string, values: readonly Value[]): Value {
   const found = find(id);
   if (!found) throw new Unsupported(`the calculation ${JSON.stringify(id)}`);

@@ -8,10 +8,10 @@
 /** The size of a program is limited, because counted repetitions are written out: `(a{1000}){1000}` would be huge. */
 const MAX_INSTRUCTIONS = 50_000;
 const MAX_DEPTH = 50;
-/** The most entries of `tried` for one match. */
+/** The maximum number of entries in `tried` for one match. */
 const MAX_STATES = 1 << 22;
 
-/** The expression is valid, but it has a backreference or needs too much work. */
+/** Thrown if an expression is valid, but has a backreference or needs too much work. */
 export class Refused extends Error {}
 
 type Test = (text: string, at: number) => boolean;
@@ -31,7 +31,8 @@ type Instruction =
   | { op: 'forward' | 'backward' | 'assert'; test: Test }
   | { op: 'save'; slot: number }
   | ({ op: 'clear' } & Slots)
-  // `enter` and `leave` surround an optional round of a repetition. The round fails if it matches nothing.
+  // `enter` and `leave` surround an optional iteration of a repetition. The iteration fails if it matches
+  // nothing.
   | { op: 'enter' }
   | { op: 'leave' }
   | { op: 'look'; code: Instruction[]; negated: boolean }
@@ -41,7 +42,7 @@ type Instruction =
 export interface Program {
   code: Instruction[];
   choices: number;
-  /** About the number of instructions, with those of lookarounds. */
+  /** The approximate number of instructions, including those of lookarounds. */
   size: number;
   /** The name of each capturing group, if it has one. */
   names: (string | undefined)[];
@@ -54,7 +55,7 @@ const ATOM = /\[(?:[^\]\\]|\\.)*\]|\\(?:x[\da-fA-F]{2}|u[\da-fA-F]{4}|c[a-zA-Z]|
 /** The browser decides what a single character, class or anchor matches. That takes constant time. */
 function atomOf(source: string, flags: string): Node {
   if (/^\\([1-9]|k<)/.test(source)) throw new Refused('has a backreference');
-  // Before a `c` that starts no control character, a backslash stands for itself.
+  // A backslash is literal if it precedes a `c` that doesn't start a control escape.
   const native = new RegExp(source === '\\' ? '\\\\' : source, `${flags.replace(/[gy]/g, '')}y`);
   const test: Test = (text, at) => {
     native.lastIndex = at;
@@ -162,7 +163,7 @@ class Compiler {
   ) {
     const round = (mustAdvance: boolean) => {
       if (mustAdvance) code.push({ op: 'enter' });
-      // Each round forgets what the earlier ones captured.
+      // Each iteration clears what the earlier iterations captured.
       if (inner.from < inner.to) code.push({ op: 'clear', ...inner });
       this.node(code, node, backward);
       if (mustAdvance) code.push({ op: 'leave' });
@@ -180,7 +181,7 @@ class Compiler {
   }
 }
 
-/** Throws `Refused`, or the browser's `SyntaxError`. */
+/** Compiles an expression. Throws `Refused`, or the browser's `SyntaxError`. */
 export function compile(source: string, flags: string): Program {
   if (source.length > MAX_INSTRUCTIONS) throw new Refused('is too large');
   new RegExp(source, flags);
@@ -195,11 +196,17 @@ export interface Budget {
   steps: number;
 }
 
-/** For each choice and state, the attempt that last tried it. Numbering attempts saves clearing the table. */
+/**
+ * For each combination of a choice and a state, the number of the attempt that last tried it. Because
+ * attempts are numbered, the table doesn't have to be cleared between them.
+ */
 let tried = new Float64Array(0);
 let attempts = 0;
 
-/** Returns the position at which `code` ends if it starts at `start`, or -1. Only a match changes `slots`. */
+/**
+ * Runs `code` from the position `start`. Returns the position at which the match ends, or -1 if there is no
+ * match. `slots` is changed only if there is a match.
+ */
 function run(
   code: Instruction[],
   text: string,
@@ -208,8 +215,8 @@ function run(
   attempt: number,
   budget: Budget,
 ) {
-  // The stack holds two kinds of pairs: an instruction and the state to go back to, or a complemented slot
-  // and the value to restore. A state is twice the position, plus `isEmpty`.
+  // The stack holds two kinds of pairs: an instruction with the state to backtrack to, and the bitwise
+  // complement of a slot with the value to restore. A state is twice the position, plus `isEmpty`.
   const stack = [0, start * 2];
   const save = (slot: number, value: number) => {
     if (value !== slots[slot]) stack.push(~slot, slots[slot] ?? -1);
@@ -220,8 +227,8 @@ function run(
     let next = stack.pop() ?? 0;
     if (next < 0) slots[~next] = popped;
     let at = popped >> 1;
-    // `isEmpty` is 1 while the innermost optional round has matched nothing. Once that round has matched
-    // something, so have the rounds around it.
+    // `isEmpty` is 1 while the innermost optional iteration has matched nothing. One flag is enough: when
+    // that iteration has matched something, the enclosing iterations have too.
     let isEmpty = popped & 1;
     for (let alive = next >= 0; alive;) {
       if (--budget.steps < 0) throw new Refused('takes too long');

@@ -1,4 +1,4 @@
-// Renames the uses of variables along with them.
+// When a variable is renamed, renames its uses too.
 
 import type { Json } from './frame';
 import { REFERENCE } from './interpolate';
@@ -43,7 +43,7 @@ function renamed(value: unknown, key: string, names: Names): unknown {
   return changed.startsWith('?') ? changed.replace(PARAMETER, (name) => names.get(name) ?? name) : changed;
 }
 
-/** The model in which queries, texts, links and repetitions use the new names of its variables. */
+/** Returns the model with the new names of its variables in all queries, texts, links and repetitions. */
 export function withRenamedUses(model: Model): Model {
   if (!hasRenamedVariable(model.dashboard)) return model;
   const pairs = variablesOf(model.dashboard).map((one) => [text(one[USED_AS]), text(one['name'])] as const);

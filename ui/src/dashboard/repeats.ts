@@ -6,7 +6,7 @@ import type { Panel, Section } from './model';
 import { number, text } from './read';
 
 export const MAX_REPEATS = 100;
-/** Nothing more is repeated once this many copies were made. */
+/** The maximum number of copies. Repetition stops when it is reached. */
 export const MAX_COPIES = 1_000;
 
 /** A panel or a row as it appears on the page. */
@@ -38,7 +38,10 @@ function boxOfCopy({ json, box }: Panel, index: number, count: number): Box {
   return { ...box, x: edge(index % perRow), w: edge((index % perRow) + 1) - edge(index % perRow) };
 }
 
-/** With `once`, which is for editing, each panel and row keeps its place and shows the first value. */
+/**
+ * Lays out the rows and panels with their copies. If `once` is set, as it is for editing, nothing is
+ * repeated: each panel and row keeps its place and shows the variable's first value.
+ */
 export function layoutOf(sections: Section[], scope: Scope, once = false): Layout {
   const cut = new Set<string>();
   let left = MAX_COPIES;

@@ -18,7 +18,10 @@ import { messageOf } from './read';
 import { type ApiResult, type ApiSeries, framesOf, type Result, resultOf, seriesLine } from './results';
 import { MAX_OPTIONS } from './variables';
 
-/** The route for label values takes no POST, so a longer selector asks for series instead. */
+/**
+ * The maximum length of a selector in a GET request. The route for label values accepts no POST, so a longer
+ * selector is sent to the route for series instead.
+ */
 const MAX_GET_LENGTH = 2_000;
 const MAX_SERIES = 100_000;
 
@@ -28,7 +31,10 @@ export type Report = DashboardReport;
 
 export type Stored = Required<Omit<Dashboard, 'classic'>> & Pick<Dashboard, 'classic'>;
 
-/** The text that is shown and edited. A file in the schema V2 has the node's conversion. */
+/**
+ * Returns the text that is shown and edited. For a file in the schema V2, that is the node's conversion to
+ * the Classic schema.
+ */
 export const shownText = ({ classic, json }: Stored) => classic ?? json;
 
 const pathOf = (uid: string) => `dashboards/${encodeURIComponent(uid)}`;
@@ -52,7 +58,10 @@ export const listVersions = (uid: string, signal?: AbortSignal) =>
 
 export const checkDashboard = (text: string) => get<Report>('dashboard_check', {}, { method: 'POST', text });
 
-/** Fails with status 409 unless the stored dashboard has this revision. With 0, there must be none. */
+/**
+ * Saves a dashboard. Fails with status 409 unless the stored dashboard has this revision. Revision 0 means
+ * that the dashboard must not exist yet.
+ */
 export async function saveDashboard(text: string, revision: number): Promise<Stored> {
   const saved = await get<Omit<Stored, 'json'>>('dashboards', { revision }, { method: 'POST', text });
   return { ...saved, json: text };
@@ -66,7 +75,10 @@ async function read<T>(path: string, params: Params, signal: AbortSignal): Promi
 
 const rangeOf = ({ fromMs, toMs }: Span) => ({ start: Math.floor(fromMs / 1e3), end: Math.ceil(toMs / 1e3) });
 
-/** Each series as `name{labels} value milliseconds`, from which a variable's regular expression takes its part. */
+/**
+ * Formats each series as `name{labels} value milliseconds`. A variable's regular expression is applied to
+ * this text.
+ */
 function resultLines({ resultType, result }: ApiResult): string[] {
   if (resultType === 'scalar' || resultType === 'string') return [result[1]];
   return (result as ApiSeries[]).map(
@@ -131,7 +143,8 @@ export async function lokiValues(query: string, span: Span, signal: AbortSignal)
   const { names, warnings } = await (label
     ? getLabelValues(label, span, selector, { signal })
     : getLabels(span, selector, { signal }));
-  // The list is incomplete, so a query with all its values would miss lines.
+  // A warning means that the list is incomplete. Fail, because a query with all of the listed values would
+  // miss lines.
   if (warnings.length > 0) throw new Error(warnings.join(' '));
   return names;
 }
@@ -164,7 +177,7 @@ async function fetchPromQl(query: SampleQuery, signal: AbortSignal): Promise<Fet
   const response = await requestQuery(path, params, { signal });
   const { data, warnings = [] }: ApiResponse<ApiResult> = await response.json();
   const isCut = response.headers.has('Quorate-Truncated');
-  // The last warning says so in the words of the API.
+  // If the result is truncated, drop the last warning, which reports the same as `isCut`.
   return { data, notes: [...notes, ...(isCut ? warnings.slice(0, -1) : warnings)], isCut };
 }
 
@@ -180,7 +193,7 @@ async function fetchTraceQl(
   const response = await request(traceMetricsUrl(isRange ? 'query_range' : 'query', params), { signal });
   const body: TraceMetrics = await response.json();
   const result = traceSeriesOf(body, endMs);
-  // The API takes 0 for its default.
+  // The API treats a limit of 0 as its default limit, so the exemplars are removed here.
   if (traced?.exemplars === 0) for (const series of result) series.exemplars = [];
   const data = { resultType: isRange ? 'matrix' : 'vector', result } as ApiResult;
   return { data, notes: body.message ? [body.message] : [], isCut: result.length > maxSeries };
@@ -196,7 +209,7 @@ async function fetchLogQl(query: SampleQuery, signal: AbortSignal): Promise<Fetc
   };
 }
 
-/** Runs a log query. There is no frame without lines. */
+/** Runs a log query. Returns no frame if there are no lines. */
 async function fetchLines({ refId, expr: query, search }: LineQuery, signal: AbortSignal) {
   const limit = Math.min(MAX_PAGE_LINES, search.limit);
   const { lines, next, warnings } = await searchLines({ query, ...search, limit }, { signal });
@@ -208,7 +221,7 @@ async function fetchLines({ refId, expr: query, search }: LineQuery, signal: Abo
   };
 }
 
-/** The queries of a panel, before and after the measurement of their series. */
+/** The queries of a panel, before and after the sample intervals of their series are measured. */
 export interface PanelQueries {
   /** The queries with the default scrape interval. */
   queries: Query[];
@@ -216,7 +229,7 @@ export interface PanelQueries {
   adapted: (sampling: Sampling) => Query[];
 }
 
-/** Measures the series of the PromQL queries. */
+/** Measures the sample intervals of the series of the PromQL queries. */
 function measured({ queries, span }: PanelQueries): Promise<Sampling> {
   const ofMetrics = queries.flatMap((query) =>
     query.isLogQl || query.traced ? [] : [{ id: query.refId, expr: query.expr, usesStep: !!query.usesStep }],
@@ -224,7 +237,7 @@ function measured({ queries, span }: PanelQueries): Promise<Sampling> {
   return samplingOf(ofMetrics, span);
 }
 
-/** Runs the queries of a panel. One that fails doesn't hide the results of the others. */
+/** Runs the queries of a panel. If one query fails, the results of the others are still returned. */
 export async function panelData(
   wanted: PanelQueries,
   isHeatmap: boolean,
@@ -235,7 +248,7 @@ export async function panelData(
   try {
     queries = wanted.adapted(sampling);
   } catch (error) {
-    // Longer durations can take the queries beyond the limit of their length.
+    // With the measured durations filled in, the queries can exceed their maximum length.
     return { queries: wanted.queries, frames: [], errors: [messageOf(error)], warnings: [], cuts: [] };
   }
   const errors = new Map<string, string[]>();
@@ -276,7 +289,7 @@ const metricsIn = (node: Ast): string[] => [
   ...childrenOf(node).flatMap(metricsIn),
 ];
 
-/** A metric of the first few queries that has no series in the time range, if there is one. */
+/** Looks for a metric in the first few queries that has no series in the time range, and returns its name. */
 export async function missingMetric(
   queries: Query[],
   span: Span,

@@ -25,7 +25,10 @@ export interface Result {
 
 const parsed = (value: string) => Number(value.replace(/inf(inity)?/i, 'Infinity'));
 
-/** Returns a function that makes a series of samples. A range query's has a value or null at every step. */
+/**
+ * Returns a function that builds a series from samples. For a range query, the series has a value or null at
+ * every step.
+ */
 function seriesMaker({ at }: SampleQuery): (labels: Labels, samples: Sample[]) => Series {
   if (typeof at === 'number')
     return (labels, samples) => ({
@@ -60,7 +63,7 @@ function bucketsOf(histograms: HistogramSample[]): [le: string, Sample[]][] {
     .map((le) => [le, counts.map(([seconds, byBound]) => [seconds, byBound.get(le) ?? '0'])]);
 }
 
-/** Sorts the buckets of each classic histogram, and subtracts from each the one below it. */
+/** Sorts the buckets of each classic histogram, and turns their cumulative counts into counts per bucket. */
 function deaccumulated(all: Series[]): Series[] {
   const histograms = new Map<string, Series[]>();
   for (const series of all) {
@@ -75,7 +78,7 @@ function deaccumulated(all: Series[]): Series[] {
         const below = buckets[index - 1]?.values;
         const own = (value: number | null, step: number) => {
           const count = value === null ? null : value - (below?.[step] ?? 0);
-          // Rates of equal counts differ by rounding errors.
+          // Rates of equal counts can differ by rounding errors, so a tiny difference counts as zero.
           return below && count !== null && count < 1e-9 ? 0 : count;
         };
         return { ...series, values: series.values.map(own) };

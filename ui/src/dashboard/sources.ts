@@ -1,4 +1,5 @@
-// Which queries of a dashboard are for Loki. The node's check has refused those for unknown data sources.
+// Decides which queries of a dashboard are for Loki. The node's check has already refused queries for unknown
+// data sources.
 
 import { codeOf, isTraceMetrics } from '../trace_metrics';
 import type { Json } from './frame';
@@ -11,7 +12,10 @@ export const MIXED = { type: 'datasource', uid: '-- Mixed --' };
 export interface Sources {
   /** Maps each variable, and each input of an exported file, to the type of data source that it stands for. */
   types: ReadonlyMap<string, string>;
-  /** The names of the data sources that have only LogQL. The default one has the empty name. */
+  /**
+   * The names of the data sources whose queries are all LogQL. The name of the default data source is the
+   * empty string.
+   */
   ofLogs: ReadonlySet<string>;
 }
 
@@ -19,7 +23,10 @@ export const NO_SOURCES: Sources = { types: new Map(), ofLogs: new Set() };
 
 const nameOf = (reference: unknown) => text(reference) || text(object(reference)['uid']);
 
-/** The type of a data source. Old files have only a name, and then it is empty unless the name tells. */
+/**
+ * Returns the type of a data source. Old files have only a name. The type is then `loki` if the name contains
+ * that word, and otherwise empty.
+ */
 export function typeOf(reference: unknown, { types }: Pick<Sources, 'types'>): string {
   const name = nameOf(reference);
   const variable = referencesOf(name).find((used) => types.has(used));
@@ -28,11 +35,14 @@ export function typeOf(reference: unknown, { types }: Pick<Sources, 'types'>): s
   return /loki/i.test(name) ? 'loki' : '';
 }
 
-/** Whether a type of data source takes PromQL. An unknown one is assumed to. */
+/** Returns whether a type of data source accepts PromQL. An unknown type is assumed to accept it. */
 export const isPrometheus = (type: string) =>
   /^$|prometheus|^victoriametrics(-metrics)?-datasource$/.test(type);
 
-/** A target's own data source counts only if the panel has none, or mixes them. */
+/**
+ * Returns the data source of a target. The target's own data source is used only if the panel has none, or
+ * has the mixed data source.
+ */
 export function sourceOfTarget(panel: Json, target: Json): unknown {
   const usesOwn = ['', MIXED.uid].includes(nameOf(panel['datasource']));
   return (usesOwn ? target['datasource'] : undefined) ?? panel['datasource'];
@@ -85,7 +95,7 @@ export function sourcesOf(dashboard: Json): Sources {
     for (const target of objects(panel['targets'])) {
       const [reference, query] = [sourceOfTarget(panel, target), text(target['expr']).trim()];
       const [name, type] = [nameOf(reference), typeOf(reference, { types })];
-      // A type without a uid isn't the default data source.
+      // A reference that has a type but no uid doesn't mean the default data source, so it is skipped.
       if (!query || (type && !name)) continue;
       if (type ? type === 'loki' : isOnlyForLoki(panel, target)) logs.add(name);
       else if (type || !mayBeLogQl(query)) others.add(name);
@@ -94,18 +104,24 @@ export function sourcesOf(dashboard: Json): Sources {
   return { types, ofLogs: new Set([...logs].filter((name) => !others.has(name))) };
 }
 
-/** A reference to a data source of this type. In Grafana, it follows the dashboard's variable if there is one. */
+/**
+ * Returns a reference to a data source of this type. The reference uses the dashboard's data source variable
+ * if there is one, so that it follows that variable in Grafana.
+ */
 export function referenceTo(type: 'loki' | 'prometheus', { types }: Sources): Json {
   const name = [...types].find(([, own]) => own === type)?.[0];
   return name ? { type, uid: `\${${name}}` } : { type };
 }
 
-/** The panel with another data source for one of its targets. The others keep theirs. */
+/**
+ * Returns the panel with another data source for one of its targets. The other targets keep their data
+ * sources.
+ */
 export function withSource(panel: Json, targets: Json[], chosen: Json, reference: Json): Json {
   const changed = targets.map((target) => ({
     ...target,
     datasource: target === chosen ? reference : sourceOfTarget(panel, target),
-    // Loki's data source would show this word as the legend.
+    // Remove `__auto`, which Loki's data source would show literally as the legend.
     ...(target === chosen &&
       reference['type'] === 'loki' &&
       target['legendFormat'] === '__auto' && { legendFormat: '' }),

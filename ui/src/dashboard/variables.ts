@@ -24,10 +24,10 @@ import { isPrometheus, isVariableForLoki, sourcesOf, typeOf } from './sources';
 
 const MAX_VARIABLES = 200;
 export const MAX_OPTIONS = 20_000;
-/** The page handles events after a regular expression has matched this many values. */
+/** The number of values that a regular expression matches before the page gets to handle events. */
 const BATCH = 1_000;
 const AUTO = '$__auto';
-/** Outside of panels, the step is that of a chart with this many points. */
+/** Outside of panels, the step is computed as if for a chart with this many points. */
 const STEPS = 1_000;
 
 interface Definition {
@@ -56,14 +56,20 @@ export interface Variable extends Binding {
 /** Finds the values of a variable's query, in which the other variables are filled in. */
 type Lookup = (query: string, followsTime: boolean, isForLoki: boolean) => Promise<string[]>;
 
-/** Measures the series of a PromQL query. The query is its own id in the result. */
+/**
+ * Measures the sample intervals of a PromQL query's series. In the result, the query's text is used as its
+ * id.
+ */
 type Measure = (query: string) => Promise<Sampling>;
 
 const scalar = (value: unknown) => (typeof value === 'number' ? String(value) : text(value));
 
 const PICKED = ['query', 'custom', 'interval', 'textbox', 'switch', 'adhoc'];
 
-/** A query as text. Loki's data source writes an object with the `type` 0 for names, and 1 for values. */
+/**
+ * Returns a variable's query as text. Loki's data source stores the query as an object, whose `type` is 0 for
+ * label names and 1 for label values.
+ */
 export function queryOf(query: unknown, source: string): string {
   if (!isObject(query)) return scalar(query);
   if (source !== 'loki' || query['type'] === undefined) return scalar(query['query']);
@@ -153,7 +159,9 @@ async function extracted(values: string[], regex: string): Promise<Option[]> {
 const ascending = <T>(a: T, b: T) => Number(a > b) - Number(a < b);
 const firstNumber = (name: string) => Number(/\d+/.exec(name)?.[0] ?? -1);
 
-/** Grafana numbers these orders from 1, each ascending and then descending. */
+/**
+ * The sort orders. Grafana numbers them from 1, with two numbers for each: first ascending, then descending.
+ */
 const ORDERS: ((a: string, b: string) => number)[] = [
   ascending,
   (a, b) => ascending(firstNumber(a), firstNumber(b)),
@@ -168,7 +176,10 @@ function sorted(options: Option[], sort: number): Option[] {
   return sort % 2 === 0 ? options.reverse() : options;
 }
 
-/** The scope for a variable's query. In `query_result`, the step and the rate interval follow the query's series. */
+/**
+ * Returns the scope for a variable's query. In `query_result`, the step and the rate interval depend on the
+ * sample intervals of the query's series.
+ */
 async function scopeFor({ query, source }: Definition, scope: Scope, span: Span, measure: Measure) {
   const [, inner] = /^\s*query_result\s*\((.*)\)\s*$/s.exec(query) ?? [];
   const usesStep = !!inner && hasStepVariable(interpolateQuery(inner, without(scope, STEP_VARIABLE)));
@@ -179,7 +190,10 @@ async function scopeFor({ query, source }: Definition, scope: Scope, span: Span,
   return { own: withValues(scope, builtIns(span, resolution)), notes };
 }
 
-/** `isCut` says that the query has more values than were looked at, however few of them the regular expression keeps. */
+/**
+ * Returns the options of a query variable. `isCut` is set if the query returned more values than were
+ * examined, even if the regular expression kept only a few of them.
+ */
 async function queriedOptions({ query, source, json }: Definition, scope: Scope, lookUp: Lookup) {
   const isForLoki = source === 'loki';
   if (!isForLoki && !isPrometheus(source)) throw new Unsupported(`the data source ${JSON.stringify(source)}`);
@@ -222,7 +236,7 @@ function givenOptions({ type, query, json }: Definition, outer: Scope): Option[]
 /** The values that were selected when the file was saved. */
 function savedValues({ json }: Definition): string[] {
   const saved = object(json['current'])['value'];
-  // Some generators nest the selection twice.
+  // Some dashboard generators nest the selection one level deeper.
   const value = isObject(saved) ? saved['value'] : saved;
   return value === undefined ? [] : (Array.isArray(value) ? list(value) : [value]).map(scalar);
 }
@@ -231,14 +245,15 @@ function savedValues({ json }: Definition): string[] {
 interface Choices {
   valuesOf(name: string): string[];
   /**
-   * The variables whose values must be among their options, because a variable that they use has just
-   * changed. Other variables keep any value, so a link to a host that is gone shows that host without data,
-   * and not another host.
+   * The variables whose values must be among their options, because a variable that they depend on has just
+   * changed. Other variables keep any value. So a link to a host that no longer exists shows that host
+   * without data, instead of showing another host.
    */
   checked: ReadonlySet<string>;
   /**
-   * The values that each variable had when the URL last selected nothing for it. These values stay selected
-   * while they are among the options, so that a zoom or a new host doesn't change the host that is shown.
+   * The values that each variable had the last time that the URL didn't select any for it. These values stay
+   * selected while they are among the options, so that zooming or the arrival of a new host doesn't change
+   * which host is shown.
    */
   defaults?: ReadonlyMap<string, string[]>;
 }
@@ -250,7 +265,7 @@ function selectionOf({ definition, options, problem, allValue }: Variable, choic
     // An empty value says that the user has removed all filters of the file.
     const own =
       given.length > 0 ? given.filter(Boolean).map(parseFilter) : filtersIn(definition.json['filters']);
-    // In Grafana, `baseFilters` only narrow what is suggested.
+    // `baseFilters` are ignored, because Grafana uses them only to narrow its suggestions.
     const filters = own.filter(({ key }) => key);
     const isUsable = definition.source === 'loki' || isPrometheus(definition.source);
     const adHoc = { isForLoki: definition.source === 'loki', filters: isUsable ? filters : [] };
@@ -265,7 +280,8 @@ function selectionOf({ definition, options, problem, allValue }: Variable, choic
   const known = (value: string) => byValue.get(value.startsWith(AUTO) ? AUTO : value) ?? byText.get(value);
   const isIncomplete = problem !== undefined;
   const all = { selected: options, isAll: true, isIncomplete };
-  // A link that fills in a variable has its `allValue` in place of All.
+  // When a variable is set to All and filled into a link, the link has the variable's `allValue` instead of
+  // All.
   const meansAll = (value: string) =>
     value === ALL || ((value === 'All' || (!!allValue && value === allValue)) && !known(value));
   const isFree = !choices.checked.has(name) || isIncomplete;
@@ -296,7 +312,10 @@ export interface Resolved {
   scope: Scope;
 }
 
-/** Finds the options and the selection of each variable, after those of the variables that it uses. */
+/**
+ * Finds the options and the selection of each variable. A variable is resolved after the variables that it
+ * uses.
+ */
 export async function resolve(
   definitions: Definition[],
   choices: Choices,

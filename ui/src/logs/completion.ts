@@ -35,7 +35,10 @@ const RANGES = ['1m', '5m', '15m', '1h', '1d'];
 const named = (labels: Iterable<string>, detail?: string): Option[] =>
   [...labels].map((label) => ({ label, ...(detail && { detail }) }));
 
-/** The options replace the text from `from` to the cursor. Some are offered only on request. */
+/**
+ * Returns the completions at the cursor. They replace the text from `from` to the cursor. Some are offered
+ * only if `isExplicit` is set.
+ */
 export async function completionsAt(query: string, at: number, isExplicit: boolean, known: Vocabulary) {
   const last = tokensOf(query.slice(0, at)).at(-1);
   if (last?.kind === 'comment' && last.to === at) return undefined;

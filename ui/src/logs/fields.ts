@@ -13,9 +13,9 @@ export interface Field {
   source: Source;
 }
 
-/** Further fields in a text are left out. */
+/** The maximum number of fields that are read from the text of a line. */
 const MAX_FIELDS = 1_000;
-/** LogQL's `json` goes no deeper. */
+/** The maximum depth of nesting, which is the same as in LogQL's `json`. */
 const MAX_DEPTH = 64;
 
 /** The name that a parser gives to a key. */
@@ -32,7 +32,10 @@ function unquoted(text: string): string {
   }
 }
 
-/** Reads tokens, so that numbers keep all their digits. As in LogQL, arrays and `null` give no field. */
+/**
+ * Yields the fields of a JSON text. It reads tokens instead of using `JSON.parse`, so that numbers keep all
+ * their digits. As in LogQL, arrays and `null` give no field.
+ */
 function* jsonPairs(text: string): Generator<[string, string]> {
   const keys: string[] = [];
   let [arrays, before] = [0, ''];

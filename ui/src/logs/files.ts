@@ -5,7 +5,10 @@ import { type Line, levelOf, rfc3339 } from './lines';
 import { selectorOf } from './logql';
 import { piecesOf } from './text';
 
-/** A terminal may show the file, so it has no escape sequences. The further rows of a line are indented. */
+/**
+ * Writes a line as plain text. Escape sequences are removed, because the file may be printed to a terminal.
+ * Continuation lines are indented.
+ */
 function textRecord({ timeNs, text }: Line): string {
   const pieces = piecesOf(text.replace(/\r?\n$/, ''), [], true);
   const plain = pieces.map(({ text, isControl }) => (isControl ? `‹${text}›` : text)).join('');

@@ -4,7 +4,7 @@ import type { Line } from './lines';
 import { codeOf, literal, unquoted } from './logql';
 
 const MAX_HIGHLIGHTS = 20;
-/** The most ways in which an expression may try to match at each character. */
+/** The maximum number of ways in which an expression may try to match at each character. */
 const MAX_TRIES = 2_000;
 
 const PART =
@@ -13,12 +13,13 @@ const PART =
 const isRepeat = (part: string) => /^([*+]|\{\d)/.test(part);
 
 /**
- * A browser backtracks where the node doesn't, so an expression from a link could freeze the page. This bounds each
- * repetition, and gives up on an expression that repeats a group.
+ * Limits the backtracking of an expression. Unlike the node, a browser backtracks, so an expression from a
+ * link could freeze the page. Each repetition gets an upper bound. Returns undefined for an expression that
+ * repeats a group.
  */
 function bounded(parts: string[]): string | undefined {
   if (parts.some((part, at) => isRepeat(part) && parts[at - 1] === ')')) return undefined;
-  // Alternatives outside of groups add up, and all others multiply.
+  // Top-level alternatives add to the number of tries. All other choices multiply it.
   let [depth, choices, branches] = [0, 0, 1];
   for (const part of parts) {
     depth += Number(part.startsWith('(')) - Number(part === ')');
@@ -31,7 +32,7 @@ function bounded(parts: string[]): string | undefined {
   if (extra < 1) return undefined;
   const written = parts.map((part) => {
     if (part.startsWith('(?')) return '(?:';
-    // Go may escape any sign, and JavaScript only some.
+    // Go allows escaping any punctuation, but JavaScript allows only some, so the other escapes are removed.
     if (/^\\[^\w\\^$.*+?()[\]{}|/]$/.test(part)) return part.slice(1);
     if (!isOpen(part)) return part;
     const [least = 0, most = Number.POSITIVE_INFINITY] = part.match(/\d+/g)?.map(Number) ?? [
@@ -44,7 +45,7 @@ function bounded(parts: string[]): string | undefined {
 
 function ofRegex(regex: string): RegExp[] {
   const [prefix = '', flags = ''] = /^\(\?([ims]+)\)/.exec(regex) ?? [];
-  // What `.*` skips isn't what was searched for.
+  // Split the expression at `.*`, so that the text that it skips isn't highlighted.
   const sections: string[][] = [[]];
   const parts = regex.slice(prefix.length).match(PART) ?? [];
   let depth = 0;
@@ -61,7 +62,7 @@ function ofRegex(regex: string): RegExp[] {
     try {
       return source ? [new RegExp(source, `gu${flags}`)] : [];
     } catch {
-      // Only Go has this syntax.
+      // The expression uses syntax that only Go supports, so nothing is highlighted.
       return [];
     }
   });
@@ -87,11 +88,12 @@ export function highlightsOf(query: string): RegExp[] {
 /** The number of a value's characters that are shown before its match. */
 const CONTEXT_LENGTH = 16;
 
-/** The label or metadata by which a search has found a line, if its text doesn't show that. */
+/** Returns the label or metadata that matched a search, if the match isn't in the line's text. */
 export function matchBesideText({ text, metadata, labels }: Line, highlights: RegExp[]) {
   const unseen = highlights.find((highlight) => text.search(highlight) < 0);
   if (!unseen) return undefined;
-  // A short value, such as the type of an exception, says more than a part of its stack trace.
+  // Try short values first. The type of an exception, for example, says more than an excerpt of its stack
+  // trace.
   const fields = Object.entries({ ...labels, ...metadata }).sort(([, a], [, b]) => a.length - b.length);
   for (const [name, value] of fields) {
     const at = value.search(unseen);

@@ -42,7 +42,7 @@ export function logQl(context: () => { span: Span; fields: Map<string, string[]>
       labels: async (selector) => (await getLabels(span, selector)).names,
       labelValues: async (name, selector) => (await getLabelValues(name, span, selector)).names,
       fields: () => fields,
-      // Without the node there is nothing to offer, and the view says why.
+      // If the request fails, no completions are offered. The view already reports the error.
     }).catch(() => undefined);
   };
   return { hint: 'Enter a LogQL query', marks, complete, check };

@@ -1,4 +1,4 @@
-// Everything about one line: its whole text, its exact time, its fields, and where it leads.
+// The details of one line: its whole text, its exact time, its fields and its links.
 
 import { useMemo, useState } from 'preact/hooks';
 import { IconButton } from '../components';
@@ -37,7 +37,10 @@ export function FilterButtons({
   );
 }
 
-/** Browsers have a clipboard only for pages with HTTPS or on the same machine. */
+/**
+ * A button that copies a text. It is omitted if there is no clipboard, which browsers offer only to pages
+ * with HTTPS or on the same machine.
+ */
 function Copy({ text }: { text: string }) {
   const [title, setTitle] = useState('Copy');
   if (!navigator.clipboard) return null;
@@ -58,7 +61,7 @@ interface FieldsProps {
   onFilter: LineActions['onFilter'];
 }
 
-/** Each value is below its name, and has the full width. */
+/** Shows each value below its name, at the full width. */
 function LongFields({ fields, onFilter }: FieldsProps) {
   if (fields.length === 0) return null;
   return (
@@ -79,7 +82,7 @@ function LongFields({ fields, onFilter }: FieldsProps) {
   );
 }
 
-/** Each source has a column. */
+/** Shows the fields in one column for each source. */
 function ShortFields({ fields, onFilter }: FieldsProps) {
   const sources = [...new Set(fields.map(({ source }) => source))];
   return (

@@ -15,14 +15,14 @@ import { useVirtual } from './virtual';
 
 /** The height of a row that isn't wrapped. It must match the styles. */
 const ROW_PX = 24;
-/** The most characters of a text that a row shows. The details show the rest. */
+/** The maximum number of characters that a row shows. The details show the rest. */
 const MAX_ROW_LENGTH = 2_000;
 const MAX_EXCERPT_LENGTH = 120;
 const MAX_ROW_LABELS = 6;
 const SERVICE = 'service_name';
-/** The labels of the first lines decide the width of their column. */
+/** The number of lines, from the start of the list, whose labels decide the width of the label column. */
 const MEASURED_LINES = 1_000;
-/** More lines are requested when this few are left below the visible ones. */
+/** More lines are requested when only this many rows are left below the visible rows. */
 const NEAR_END_ROWS = 60;
 const MOVES: Record<string, number> = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, PageDown: 20, PageUp: -20 };
 
@@ -65,14 +65,14 @@ interface RowProps {
 const labelsOf = ({ labels }: Line, names: string[]) =>
   names
     .filter((name) => Object.hasOwn(labels, name))
-    // Only values are shown, so a label that repeats the service's name is left out.
+    // Rows show only the values of labels, so a label whose value repeats the service's name is left out.
     .filter((name) => name === SERVICE || !names.includes(SERVICE) || labels[name] !== labels[SERVICE])
     .slice(0, MAX_ROW_LABELS)
     .map((name) => [name, visible(shortened(labels[name] ?? '', 32))] as const);
 
 /** The labels that rows show, and the width of their column in characters. */
 function labelColumnOf(lines: Line[]) {
-  // The service says most, so it is the last to be cut off.
+  // The service is the most informative label, so it comes first and is the last to be cut off.
   const names = [...differingLabels(lines)].sort((a, b) => Number(b === SERVICE) - Number(a === SERVICE));
   const widths = lines
     .slice(0, MEASURED_LINES)
@@ -120,7 +120,7 @@ function summaryOf({ line, list, names, hasDay }: RowProps) {
   );
 }
 
-/** Scrolling renders only the rows that come into view. */
+/** The content of a row is memoised, so that scrolling renders only the rows that come into view. */
 function Summary(props: RowProps) {
   const { line, list, names, hasDay } = props;
   const options = [list.zone, list.showTime, list.highlights, list.prettyJson, list.wrap];
@@ -143,7 +143,7 @@ export function LineList(props: LineListProps) {
       row.focus({ preventScroll: true });
       toFocus.current = undefined;
     }
-    // The focused row has been scrolled out of the document.
+    // Scrolling has removed the focused row from the document, so the list takes the focus.
     else if (hadFocus && document.activeElement === document.body)
       box.current?.focus({ preventScroll: true });
   });

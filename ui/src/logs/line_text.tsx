@@ -4,7 +4,10 @@ import { useMemo } from 'preact/hooks';
 import { count } from '../units';
 import { type Piece, piecesOf } from './text';
 
-/** The most pieces of a text, each of which is an element. The rest of the text has no colours or highlights. */
+/**
+ * The maximum number of pieces in a text, each of which becomes an element. The rest of the text has no
+ * colours or highlights.
+ */
 const MAX_PIECES = 2_000;
 
 function Part({ piece: { text, colour, isBold, isControl, isMatch } }: { piece: Piece }) {
@@ -18,7 +21,7 @@ function Part({ piece: { text, colour, isBold, isControl, isMatch } }: { piece: 
 
 interface LineTextProps {
   text: string;
-  /** The most characters that are shown. Further ones are only counted. */
+  /** The maximum number of characters that are shown. Further characters are only counted. */
   max?: number;
   /** Global regular expressions. */
   highlights?: RegExp[] | undefined;

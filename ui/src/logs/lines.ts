@@ -50,7 +50,7 @@ export function inOrder(lines: Line[], order: Order): Line[] {
 
 export const nsOf = (ms: number) => BigInt(Math.round(ms)) * 1_000_000n;
 
-/** Rounds down. */
+/** Converts nanoseconds to milliseconds, rounding down. */
 export const msOf = (ns: bigint) => Number(ns / 1_000_000n);
 
 const fraction = (ns: bigint) => pad(Number(ns % 1_000_000_000n), 9);
@@ -64,7 +64,7 @@ export const exactTimeText = (ns: bigint, zone: Zone) =>
 
 export const rfc3339 = (ns: bigint) => `${exactTimeText(ns, 'UTC').replace(' ', 'T')}Z`;
 
-/** The most severe comes first. */
+/** The levels, the most severe first. */
 export const LEVELS = ['critical', 'error', 'warn', 'info', 'debug', 'trace', 'unknown'] as const;
 export type Level = (typeof LEVELS)[number];
 
@@ -79,7 +79,7 @@ const LEVEL_NAMES: [Level, RegExp][] = [
   ['trace', /^(trace|trc)/i],
 ];
 
-/** A sender can give a level any name. */
+/** Maps the name of a level, which a sender can choose freely, to one of `LEVELS`. */
 export const levelNamed = (name: string | undefined): Level =>
   LEVEL_NAMES.find(([, names]) => names.test(name ?? ''))?.[0] ?? 'unknown';
 

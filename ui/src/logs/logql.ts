@@ -3,7 +3,7 @@
 import type { Labels } from '../api';
 import type { Field } from './fields';
 
-/** Every stream has this label. */
+/** A matcher for all streams. Every stream has the label `service_name`. */
 const ANY_STREAM = 'service_name=~".+"';
 export const ALL_LINES = `{${ANY_STREAM}}`;
 
@@ -18,7 +18,7 @@ const KINDS = ['comment', 'string', 'number', 'word', 'sign'] as const;
 const TOKEN =
   /((?:#|\/\/).*|\/\*[\s\S]*?(?:\*\/|$))|("[^"\\\n]*(?:\\.[^"\\\n]*)*"?|`[^`]*`?)|(\d[\w.]*)|([\p{L}_][\p{L}\w]*)|(\|[=~>]|![=~>]|=[=~]|[<>]=|\S)/gu;
 
-/** Any text has tokens, also one that is half typed. */
+/** Splits a query into tokens. It accepts any text, including a half-typed query. */
 export function tokensOf(query: string): Token[] {
   return [...query.matchAll(TOKEN)].map((found) => ({
     kind: KINDS.find((_, at) => found[at + 1] !== undefined) ?? 'sign',
@@ -30,7 +30,10 @@ export function tokensOf(query: string): Token[] {
 
 export const codeOf = (query: string) => tokensOf(query).filter(({ kind }) => kind !== 'comment');
 
-/** Go's escapes include all that JSON writes. Invisible characters are escaped too, so that the query shows them. */
+/**
+ * Quotes a text for LogQL. Go accepts every escape that JSON produces. Invisible characters are escaped too,
+ * so that they are visible in the query.
+ */
 export function quoted(text: string): string {
   const escaped = (found: string) => {
     const code = (found.codePointAt(0) ?? 0).toString(16);
@@ -94,7 +97,7 @@ function withEarlyFilter(query: string, filter: string): string {
     : withStage(query, filter);
 }
 
-/** Adds a filter of the text as it is shown. */
+/** Adds a line filter that applies to the text as it is shown, after any stage that changes the text. */
 export function withLineFilter(query: string, filter: string): string {
   if (!changesText(query)) return withEarlyFilter(query, filter);
   // After `drop name`, a filter such as `!= "text"` would be parsed as a matcher of the label `name`.
@@ -149,20 +152,24 @@ function withMatcher(query: string, added: Matcher): string {
     if (isKept) return matcher.name !== added.name && matcherText(matcher) !== ANY_STREAM;
     return matcher.name !== added.name || matcher.value !== added.value;
   });
-  // A selector needs a matcher that the empty value fails.
+  // A selector needs at least one matcher that doesn't match the empty value, so `ANY_STREAM` is added if
+  // that matcher may have been replaced.
   const needsAny = !isKept && selector.matchers.length > others.length;
   const texts = new Set([...(needsAny ? [ANY_STREAM] : []), ...[...others, added].map(matcherText)]);
   return `${query.slice(0, selector.from)}{${[...texts].join(', ')}}${query.slice(selector.to)}`;
 }
 
-/** The query with the parser that gives its lines this field, if they need one. */
+/** Adds the parser that extracts this field to the query, if the field needs a parser. */
 export function withParser(query: string, { source }: Pick<Field, 'source'>): string {
   if (source !== 'json' && source !== 'logfmt') return query;
   const last = stagesOf(codeOf(query)).at(-1);
   return last?.name === source && last.isBare ? query : withStage(query, `| ${source}`);
 }
 
-/** Adds a filter that keeps the lines in which a field has its value, or without `isKept`, the other lines. */
+/**
+ * Adds a filter that keeps the lines in which a field has the given value. If `isKept` is false, the filter
+ * drops those lines instead.
+ */
 export function withFilter(query: string, field: Field, isKept: boolean): string {
   const matcher = { name: field.name, operator: isKept ? '=' : '!=', value: quoted(field.value) };
   if (field.source === 'label') return withMatcher(query, matcher);
@@ -183,14 +190,15 @@ export const exclusionsIn = (search: string) =>
 const ignoringCase = (text: string) => quoted(`(?i)${literal(text)}`);
 
 /**
- * Adds what the search field has: words and "phrases" that must occur in any case, or with `-` must not. An exclusion tests only
- * the text, because a line that a label or an id had hidden would show no reason.
+ * Adds the terms of the search field as filters. Words and "phrases" must occur in a line, ignoring case, and
+ * terms with a leading `-` must not occur. An exclusion tests only the text, because the user couldn't see
+ * why a line was hidden if a label or an id had matched.
  */
 export function withSearch(query: string, search: string): string {
   const filters = termsOf(search).map(([, minus, phrase, word = '']) => {
     const text = phrase ?? word.replace(WRAPPED_TRACE_ID, '$1');
     if (minus) return `!~ ${ignoringCase(text)}`;
-    // `anywhere` doesn't see what a stage has made of the text.
+    // `anywhere` tests the original text, so a plain line filter is used if a stage changes the text.
     return changesText(query) ? `|~ ${ignoringCase(text)}` : `|= anywhere(${quoted(text)})`;
   });
   return filters.length > 0 ? withLineFilter(query, filters.join(' ')) : query;
@@ -224,7 +232,9 @@ export function logQueryIn(expression: string): string | undefined {
   return query;
 }
 
-/** The place of an error of the node's parser, whose columns count bytes. */
+/**
+ * Returns the position in the query of a parse error from the node. The node's column numbers count bytes.
+ */
 export function errorPlace(message: string, query: string) {
   const [, line, column, reason] = /parse error at line (\d+), col (\d+): (.*)/s.exec(message.trim()) ?? [];
   if (reason === undefined) return undefined;

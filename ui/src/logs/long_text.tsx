@@ -4,9 +4,9 @@ import { useRef, useState } from 'preact/hooks';
 import { count } from '../units';
 import { LineText } from './line_text';
 
-/** A longer value doesn't fit into a row with its name. */
+/** The maximum length of a value that fits into one row with its name. */
 const MAX_SHORT_LENGTH = 80;
-/** A longer text is shown in full only on request, because its layout takes a moment. */
+/** A text that is longer than this is shown in full only on request, because its layout takes a moment. */
 const MAX_FIRST_LENGTH = 10_000;
 
 export const isLong = (value: string): boolean => value.length > MAX_SHORT_LENGTH || value.includes('\n');
@@ -23,7 +23,7 @@ export function LongText({ text, highlights }: LongTextProps) {
   const isWhole = isWanted || text.length <= MAX_FIRST_LENGTH;
   const showAll = () => {
     setWanted(true);
-    // The button disappears, and the keyboard's focus would be lost with it.
+    // The button is about to disappear, so move the keyboard focus to the text instead of losing it.
     box.current?.focus();
   };
   return (

@@ -35,7 +35,10 @@ function legendOf(columns: Column[], { context }: ViewProps, calcs: string[] = [
   return { entries, titles: calcs.map(reducerName) };
 }
 
-/** Bars over time are a time series. Those of several series would hide each other unless stacked, so they are points. */
+/**
+ * Converts a bar chart over time into a time series panel. Several series that aren't stacked are drawn as
+ * points, because their bars would hide each other.
+ */
 function overTime(panel: Json, isSingle: boolean): Json {
   const config = object(panel['fieldConfig']);
   const mode = object(panel['options'])['stacking'];
@@ -48,7 +51,7 @@ function overTime(panel: Json, isSingle: boolean): Json {
   return { ...panel, fieldConfig: { ...config, overrides } };
 }
 
-/** The bars of a category, each from where it starts to where it ends. */
+/** Returns the bars of a category, each with its start and its end. */
 function barsOf(columns: Column[], row: number, stacking: unknown) {
   const values = columns.map(({ field }) => field.values[row] ?? null);
   const sizes = values.map((value) => (isFiniteNumber(value) ? value : 0));
@@ -63,7 +66,7 @@ function barsOf(columns: Column[], row: number, stacking: unknown) {
   });
 }
 
-/** Categories are listed downwards, so that their names can be read at any width. */
+/** The bar chart. Categories are listed from top to bottom, so that their names can be read at any width. */
 export function BarChart(view: ViewProps) {
   const { panel, options, frames, context } = view;
   const all = useMemo(() => columnsOf(panel, frames, context), [panel, frames, context]);

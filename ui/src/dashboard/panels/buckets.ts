@@ -38,7 +38,10 @@ function boundText(options: Json, unit: string, zone: Zone) {
     trimmed(format(bound, text(axis['unit']) || unit, number(axis['decimals']), zone));
 }
 
-/** Each series is a row. It is named by its upper bound, its lower bound or anything else. */
+/**
+ * Makes a row of cells from each series. The name of a series may be its bucket's upper bound, its lower
+ * bound or any other text.
+ */
 export function cellsOfRows(
   series: Series[],
   times: number[],
@@ -111,7 +114,7 @@ export function countedCells(
   const sizeMs = x['mode'] === 'count' ? undefined : (durationMs(text(x['value'])) ?? number(x['value']));
   const count = (x['mode'] === 'count' && number(x['value'])) || 30;
   const step = stepOf(times, 60e3);
-  // A column holds a whole number of steps. Otherwise some would count more samples than others.
+  // A column holds a whole number of steps. Otherwise some columns would count more samples than others.
   const columns = bucketsOf(during, sizeMs ?? step * Math.ceil((during[1] - during[0]) / count / step || 1));
   const counts = Array.from({ length: rows.count }, () => new Array<number>(columns.count).fill(0));
   for (const values of placed) {

@@ -18,7 +18,7 @@ import { type Formatted, format, isBoolean, isDate } from './units';
 export interface Context {
   theme: Theme;
   zone: Zone;
-  /** `format` applies to the variables that name none. */
+  /** Fills in variables. `format` applies to the references that don't specify a format. */
   interpolate: (text: string, format?: string) => string;
 }
 
@@ -43,15 +43,18 @@ export interface Column {
   config: Json;
   custom: Json;
   unit: string;
-  /** Whether the panel shows one figure for a field. Its unit is then meant for that figure, even if it is a count. */
+  /**
+   * Whether the panel shows one figure per field. The field's unit then applies to that figure, even if the
+   * figure is a count.
+   */
   isFigure: boolean;
-  /** The configured limits, or else those of the data. */
+  /** `min` and `max` are the configured limits, or the limits of the data if none are configured. */
   min: number;
   max: number;
   steps: Step[];
   /** The colour of all values, unless the colour depends on the value. */
   colour: Colour | undefined;
-  /** `index` replaces the field's place in the palette. */
+  /** Returns the text and colour of a value. `index` overrides the field's position in the palette. */
   show(value: Value, index?: number): Shown;
 }
 
@@ -63,7 +66,10 @@ const FIGURE_TYPES = ['stat', 'gauge', 'bargauge', 'piechart'];
 const LISTS = ['mappings', 'links'];
 export const DEFAULT_THRESHOLDS = { steps: [{ color: 'green' }, { color: 'red', value: 80 }] };
 
-/** The panel's defaults that apply to a field, and the settings that the field brings along. */
+/**
+ * Returns a field's settings before overrides: the panel's defaults that apply to the field, and the field's
+ * own settings.
+ */
 function startOf(field: Field, defaults: Json): Map<string, unknown> {
   const config = new Map(Object.entries(defaults));
   if (field.type === 'time') for (const key of ['displayName', 'noValue', 'mappings']) config.delete(key);
@@ -134,7 +140,7 @@ function stepsOf(config: Json, min: number, max: number, theme: Theme): Step[] {
 export const stepAt = (steps: Step[], value: number): Step | undefined =>
   steps.reduce((found, step) => (value >= step.from ? step : found), steps[0]);
 
-/** How far a value is from the column's minimum to its maximum, from 0 to 1. */
+/** Returns the position of a value between the column's minimum and maximum, from 0 to 1. */
 export const shareOf = ({ min, max }: Pick<Column, 'min' | 'max'>, value: Value) =>
   value === null ? 0 : clamp((Number(value) - min) / (max - min) || 0, 0, 1);
 
@@ -142,9 +148,10 @@ function limitsOf({ config, field }: Configured, ofPanel: [number, number]): [nu
   const [low, high] = config['fieldMinMax'] === true ? extent([field.values]) : ofPanel;
   const [min, max] = [number(config['min']), number(config['max'])];
   if (min !== undefined && max !== undefined) return min <= max ? [min, max] : [max, min];
-  // A single value spans no range, so it is measured from zero.
+  // If all values are equal, their range would be empty, so it is extended to zero.
   const [from, to] = low > high ? [0, 1] : low < high ? [low, high] : [Math.min(0, low), Math.max(0, high)];
-  // The data may lie wholly beyond the one limit that is set.
+  // If only one limit is configured, all data may lie beyond it. Choose the other limit so that the range
+  // isn't reversed.
   if (max !== undefined) return [from < max ? from : Math.min(0, max), max];
   return [min ?? from, Math.max(min ?? to, to)];
 }
@@ -217,7 +224,7 @@ export function columnsOf(panel: Json, frames: Frame[], context: Context): Colum
   );
 }
 
-/** A column without values, which says how the panel shows that there is no data. */
+/** Returns a column without values. Its settings decide what the panel shows if there is no data. */
 export function emptyColumn(panel: Json, context: Context): Column | undefined {
   const frame: Frame = { refId: '', fields: [{ name: '', type: 'number', values: [] }] };
   return columnsOf({ ...panel, fieldConfig: { defaults: defaultsOf(panel) } }, [frame], context)[0];

@@ -1,4 +1,4 @@
-// The gauge and the bar gauge, which show how far a value is from its minimum to its maximum.
+// The gauge and the bar gauge, which show the position of a value between its minimum and its maximum.
 
 import { type Column, type Shown, shareOf } from './fields';
 import { clamp, defaultsOf } from './options';

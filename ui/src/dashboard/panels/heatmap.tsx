@@ -1,4 +1,4 @@
-// The heatmap panel. It has the page's one colour for heat, whatever scheme the file names.
+// The heatmap panel. It always uses the web UI's heat colour, and ignores the colour scheme in the file.
 
 import { useMemo } from 'preact/hooks';
 import { extent } from '../../extent';

@@ -30,7 +30,8 @@ import { TimeSeries } from './timeseries';
 
 export { migrate } from './migrate';
 
-// The content security policy forbids a <style> element.
+// The styles are in a constructed style sheet, because the content security policy forbids a `<style>`
+// element.
 const sheet = new CSSStyleSheet();
 sheet.replaceSync(styles);
 document.adoptedStyleSheets = [...document.adoptedStyleSheets, sheet];

@@ -12,7 +12,7 @@ import { exact, fittedNames, LinkMarks, NOTE_HEIGHT, Note, Swatch, type ViewProp
 import { compare, SortHeader, type Sorting } from './sorting';
 
 export interface Entry {
-  /** Stays the same when the data is refreshed. */
+  /** A key that stays the same when the data is refreshed. */
   key: string;
   name: string;
   colour: Colour;
@@ -31,16 +31,19 @@ interface Legend {
 
 const ROW = 20;
 const FONT_SIZE = 12;
-/** The shortest form of a name fits into this width. */
+/** The width into which the shortest form of a name fits. */
 const MIN_NAME_WIDTH = 70;
 
-/** Keys for names that may repeat. */
+/** Returns a unique key for each name, even if names repeat. */
 export function keysOf(names: string[]): string[] {
   const counts = new Map<string, number>();
   return names.map((name) => `${counts.set(name, (counts.get(name) ?? 0) + 1).get(name)} ${name}`);
 }
 
-/** A click shows one series alone, and a second click all again. With a modifier key, it switches one on or off. */
+/**
+ * Tracks which series are shown. A click isolates one series, and a second click shows all series again. A
+ * click with a modifier key toggles one series.
+ */
 export function useIsolation(keys: string[], usual: string[]) {
   const [picked, setPicked] = useState<string[]>();
   const shown = useMemo(() => {
@@ -194,7 +197,7 @@ function sizeOf({ entries, titles }: Legend, options: Json, isTable: boolean, wi
     if (isTable || used + each > width + 14) [rows, used] = [rows + 1, 0];
     used += each;
   }
-  // Half a row shows that there is more to scroll to.
+  // If the legend has to scroll, it ends in half a row, to show that there is more.
   const most = Math.max(isTable ? 2 : 1, Math.floor((height * 0.36) / ROW));
   return { isBeside: false, size: rows > most + 1 ? (most + 0.5) * ROW : rows * ROW };
 }
@@ -203,7 +206,7 @@ export function WithLegend(props: {
   view: ViewProps;
   legend: Legend;
   note: string;
-  /** A narrower panel has its legend below. */
+  /** If the panel is narrower than this, its legend is placed below the chart. */
   leastWidthBeside?: number;
   children: (view: ViewProps) => ComponentChildren;
 }) {

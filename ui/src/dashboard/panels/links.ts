@@ -1,4 +1,4 @@
-// The links of a dashboard. Only http, https and relative ones are followed.
+// The links of a dashboard. Only http, https and relative links are followed.
 
 import { objects, text } from '../read';
 import type { Column, Context, Shown } from './fields';
@@ -29,13 +29,13 @@ export function linksOf(
   { interpolate }: Context,
 ): Link[] {
   const scope = { ...column, row, value: shown.value, text: joined(shown) };
-  // A lone surrogate makes encodeURIComponent throw.
+  // Replaces lone surrogates first, because they make `encodeURIComponent` throw.
   const encode = (part: string) => encodeURIComponent(part.replace(/\p{Surrogate}/gu, '\ufffd'));
   return objects(column.config['links'])
     .slice(0, MAX_LINKS)
     .flatMap((link) => {
       const template = text(link['url']);
-      // A value that is the whole link is a URL already.
+      // If the whole link is one variable, its value is already a URL and must not be encoded.
       const isWhole = /^\$\{?[^${}/?]*\}?$/.test(template);
       const url = safeUrl(expand(template, scope, interpolate, isWhole ? undefined : encode));
       return url ? [{ url, title: expand(text(link['title']), scope, interpolate) || url }] : [];

@@ -1,4 +1,4 @@
-// The panels that list alerts and dashboards. They ask the node themselves.
+// The panels that list alerts and dashboards. They have no queries, and send their own requests to the node.
 
 import { fetchSummary, stateOf } from '../../alerts';
 import { ErrorMessage, StatusIcon } from '../../components';
@@ -18,7 +18,10 @@ import { Note, type ViewProps } from './parts';
 
 const MAX_ITEMS = 100;
 
-/** The API's filters for the options of the panel. Grafana finds a name by a part of it, in any case. */
+/**
+ * Converts the panel's options into the API's filters. As in Grafana, the alert name is a case-insensitive
+ * substring match.
+ */
 function filtersOf({ options, context }: ViewProps) {
   const { firing = true, pending = true } = object(options['stateFilter']);
   const name = context.interpolate(text(options['alertName'])).trim();
@@ -39,7 +42,7 @@ export function AlertList(view: ViewProps) {
   const { data, error } = useRequest(JSON.stringify([filters, limit, nowMs]), (signal) =>
     fetchSummary({ ...filters, limit_alerts: limit }, signal),
   );
-  // The last list would pass for the present state.
+  // Show only the error, because an outdated list would be mistaken for the current state.
   if (error) return <ErrorMessage error={error} />;
   if (!data) return <div class="placeholder" />;
   const { alerts, matched } = filters.state.length > 0 ? data : { alerts: [], matched: 0 };

@@ -7,7 +7,10 @@ import { text } from '../read';
 import { grouped, timeOf } from '../transformations/columns';
 import { refuse } from './options';
 
-/** As in Grafana, the first field of strings is the text, so a transformation can put another field in its place. */
+/**
+ * Returns the log lines of a frame. As in Grafana, the text comes from the first string field, so a
+ * transformation can put another field in its place.
+ */
 export function linesIn(frame: Frame): Line[] {
   const [times, texts] = [timeOf(frame), frame.fields.find(({ type }) => type === 'string')];
   if (!times || !texts) return [];
@@ -32,7 +35,7 @@ export function withKnown(lines: Line[], before: Line[]): Line[] {
   return lines.map((line) => known.get(identity(line))?.shift() ?? line);
 }
 
-/** What may differ between a line and its repeat. */
+/** For each deduplication strategy, the parts of a line that are ignored when lines are compared. */
 const IGNORED = new Map([
   ['exact', /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.,]\d+(Z|[+-]\d\d:\d\d)/g],
   ['numbers', /\d/g],

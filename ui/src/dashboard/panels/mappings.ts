@@ -26,7 +26,7 @@ function upgraded(old: Json): Json {
   }
   if (!isRange)
     return { type: 'value', options: { [text(old['value'], String(number(old['value'])))]: result } };
-  // The old editor left empty rows behind.
+  // Ignore the empty rows that Grafana's old editor left behind.
   if (number(old['from']) === undefined && number(old['to']) === undefined) return {};
   return { type: 'range', options: { from: old['from'], to: old['to'], result } };
 }

@@ -1,5 +1,5 @@
-// Turns the common part of Markdown into HTML. The result is as foreign as the source: only `markup.ts` may show it.
-// Every search is bounded, so that no text takes quadratic time.
+// Converts a common subset of Markdown into HTML. The result is as untrusted as the source, so only
+// `markup.ts` may show it. Every search is bounded, so that no text takes quadratic time.
 
 const MAX_DEPTH = 8;
 

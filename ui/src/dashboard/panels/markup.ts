@@ -1,5 +1,5 @@
-// Reads foreign HTML into a tree of harmless elements. The browser's parser never sees it, and the only attribute that
-// survives is the address of a link.
+// Parses untrusted HTML into a tree of harmless elements. The HTML never reaches the browser's parser, and
+// the only attribute that is kept is the address of a link.
 
 import { safeUrl } from './links';
 

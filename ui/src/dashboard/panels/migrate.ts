@@ -40,7 +40,8 @@ function fromSinglestat(old: Json): Json {
   const options = {
     reduceOptions: {
       calcs: [isTime ? 'last' : isReducer(reducer) ? reducer : 'mean'],
-      // `tableColumn` stays in a file after its query has become a time series again, and then means nothing.
+      // `tableColumn` is used only if a query has the format `table`. It stays in the file after the query
+      // has been changed back to a time series.
       column: isTime
         ? 'Time'
         : objects(old['targets']).some(({ format }) => format === 'table')
@@ -57,7 +58,10 @@ function fromSinglestat(old: Json): Json {
   return { ...old, type: isGauge ? 'gauge' : 'stat', fieldConfig: { defaults }, options };
 }
 
-/** Before Grafana 7, the field configuration was among the options. Before Grafana 8, percentages implied limits. */
+/**
+ * Converts an early stat or gauge. Before Grafana 7, the field configuration was part of the options. Before
+ * Grafana 8, a percentage unit implied limits of 0 and 100 %.
+ */
 function fromEarlyStat(old: Json): Json {
   const { fieldOptions, ...options } = object(old['options']);
   const early = object(fieldOptions);
@@ -169,7 +173,10 @@ function fromTable(old: Json): Json {
   };
 }
 
-/** Rewrites a panel of an old type or schema. It never throws: what can't be shown is refused when it is drawn. */
+/**
+ * Rewrites a panel of an old type or schema. Never throws: unsupported settings are refused later, when the
+ * panel is drawn.
+ */
 export function migrate(panel: Json): Json {
   // Grafana gives a panel its new type at once, but converts its settings only when it is first shown.
   const { autoMigrateFrom: type, ...rest } = panel;

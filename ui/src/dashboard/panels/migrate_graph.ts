@@ -6,11 +6,14 @@ import { defaultsOf } from './options';
 
 const FIGURES = { min: 'min', max: 'max', avg: 'mean', current: 'lastNotNull', total: 'sum' };
 
-/** Every property is named, so that the right axis inherits nothing from the left one. */
+/**
+ * Converts an axis. Every property is set explicitly, so that the right axis inherits nothing from the left
+ * axis.
+ */
 function axisOf(axis: Json, old: Json, side: string): Json {
   const log = number(axis['logBase']) ?? 1;
   return {
-    // `short` is what an axis has if nobody chose its unit.
+    // `short` is the default unit of an axis, so the panel's unit takes precedence over it.
     unit: (axis['format'] !== 'short' && text(axis['format'])) || text(defaultsOf(old)['unit']) || 'short',
     decimals: old['decimals'] ?? axis['decimals'],
     min: axis['min'],
@@ -22,8 +25,8 @@ function axisOf(axis: Json, old: Json, side: string): Json {
 }
 
 /**
- * Converts the settings that both a panel and its series overrides can have into properties. `own` holds the
- * settings that are set.
+ * Converts the style settings of a panel or of one of its series overrides into properties. `own` holds the
+ * settings of that panel or override.
  */
 function styleOf(own: Json, panel: Json): Json {
   const all: Json = { lines: true, fill: 1, ...panel, ...own };

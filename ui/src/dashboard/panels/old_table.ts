@@ -8,7 +8,7 @@ import { timesOf } from './fields';
 
 type Row = Map<string, Value>;
 
-/** Rows that are equal in the `keys` become one. */
+/** Builds a table. Rows that have the same values in the columns `keys` are merged. */
 function table(columns: Map<string, Field['type']>, rows: Row[], keys?: string[]): Frame[] {
   const merged = new Map<unknown, Row>();
   for (const row of rows) {

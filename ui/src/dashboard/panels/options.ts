@@ -16,7 +16,7 @@ export function refuse(what: string, value: unknown): never {
   throw new Unsupported(`the ${what} ${JSON.stringify(value)}`);
 }
 
-/** Refuses a text that is none of the known words. */
+/** Throws `Unsupported` if the value is a text other than those in `known`. */
 export function expectOneOf(known: string[], what: string, value: unknown) {
   if (typeof value === 'string' && value !== '' && !known.includes(value)) refuse(what, value);
 }

@@ -28,7 +28,7 @@ function byValue(options: Json): Matcher {
       ? value === true
       : (value !== null || op === 'neq') &&
         compare(Number(value ?? Number.NaN), number(options['value']) ?? Number.NaN);
-  // An unknown calculation is refused even if there is no field.
+  // This call throws for an unknown calculation, so that it is refused even if there is no field.
   reduce(reducer, []);
   return (field) => passes(reduce(reducer, field.values));
 }
@@ -47,7 +47,7 @@ function byTypes(types: string[]): Matcher {
   return (field) => types.includes(field.type);
 }
 
-/** Throws `Unsupported`. */
+/** Returns the function that tests fields against a matcher. Throws `Unsupported`. */
 export function matcherOf(matcher: Json, interpolate: (text: string) => string): Matcher {
   const id = text(matcher['id']);
   const word = interpolate(text(matcher['options']));

@@ -13,7 +13,10 @@ export interface Drawn {
   colour: Colour;
 }
 
-/** Above this, lines are one device pixel wide and only stacks are filled, which browsers draw much faster. */
+/**
+ * Above this number of points, lines are one device pixel wide and only stacks are filled, which browsers
+ * draw much faster.
+ */
 const MANY_POINTS = 30_000;
 
 const DASHES = new Map([
@@ -79,7 +82,8 @@ function paintThresholds({ line: { column }, scale }: Drawn, { ctx, box, y }: Ca
       ctx.fillRect(box.left, top, box.width, bottom - top);
     }
     if (at > 0 && /line|dashed/.test(mode)) {
-      // The upper end of a coloured range is a threshold too.
+      // If this step is transparent, its line marks the upper end of the range below, and takes that range's
+      // colour.
       ctx.fillStyle = css(colour[3] > 0 ? colour : (column.steps[at - 1]?.colour ?? colour), 0.8);
       const [dash, every] = mode.includes('dashed')
         ? [6 * devicePixelRatio, 11 * devicePixelRatio]
@@ -114,7 +118,7 @@ export function paintLines(all: Drawn[], times: number[], canvas: Canvas, theme:
       const shaped = (parts: Point[][]) => parts.map((run) => stepped(run, custom['lineInterpolation']));
       const shapes = shaped(runs);
       const opacity = clamp((number(custom['fillOpacity']) || (custom['fillBelowTo'] ? 25 : 0)) / 100, 0, 1);
-      // Areas that overlap are fainter than the file says, so that each line can still be followed.
+      // Overlapping areas are drawn fainter than the file specifies, so that each line can still be followed.
       if (opacity > 0 && (base || !isCrowded)) {
         paintArea(
           canvas,

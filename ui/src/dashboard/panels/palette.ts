@@ -1,4 +1,4 @@
-// The colours that a dashboard names. They are parsed into numbers, so no text of a file reaches a style.
+// The colours in a dashboard. They are parsed into numbers, so that no text from a file ends up in a style.
 
 /** Red, green and blue from 0 to 255, and opacity from 0 to 1. */
 export type Colour = readonly [number, number, number, number];
@@ -25,7 +25,7 @@ const HUES = new Map([
   ['purple', ['#8a4fd0', '#b592f0']],
 ]);
 
-/** How much white, or black if negative, a shade adds. */
+/** The amount of white that each shade mixes in. A negative amount mixes in black. */
 const SHADES = new Map([
   ['super-light-', 0.45],
   ['light-', 0.22],
@@ -75,7 +75,7 @@ function mixed(from: Colour, to: Colour, share: number): Colour {
   return [at(0), at(1), at(2), at(3)];
 }
 
-/** Lighter for a positive amount, and darker for a negative one. */
+/** Lightens a colour if the amount is positive, and darkens it if the amount is negative. */
 export const shaded = (colour: Colour, amount: number) =>
   mixed(colour, amount > 0 ? WHITE : BLACK, Math.abs(amount));
 
@@ -106,7 +106,10 @@ const SCHEMES = new Map(
   }),
 );
 
-/** The colour at a share of a scheme such as `GrYlRd`. Other schemes run from purple to yellow, as viridis does. */
+/**
+ * Returns the colour at a position from 0 to 1 in a scheme such as `GrYlRd`. Unknown schemes run from purple
+ * to yellow, as viridis does.
+ */
 export function schemeColour(scheme: string, share: number, theme: Theme): Colour {
   const names = (SCHEMES.get(scheme) ?? 'dark-purple blue green yellow').split(' ');
   const place = within(share || 0, 1) * (names.length - 1);

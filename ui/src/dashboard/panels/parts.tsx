@@ -98,7 +98,10 @@ export const Linked = ({
   </>
 );
 
-/** Without data, there is one reading of null, so that a mapping or `noValue` can name it. */
+/**
+ * Returns the readings of a panel. If there is no data, it returns one reading of null, so that a value
+ * mapping or `noValue` can supply a text.
+ */
 export function useReadings({ panel, frames, context }: ViewProps) {
   return useMemo(() => {
     const found = readingsOf(panel, frames, context);
@@ -109,11 +112,11 @@ export function useReadings({ panel, frames, context }: ViewProps) {
   }, [panel, frames, context]);
 }
 
-/** The most characters of a name that fit. */
+/** Returns the maximum number of characters of a name that fit into `room`. */
 function fittingLength(name: string, size: number, room: number): number {
   let most = Math.min(name.length, 300);
   while (most > 7) {
-    // Another part of the name may be kept, which can be a little wider.
+    // Add a margin, because the final shortening may keep a different, slightly wider part of the name.
     const width = widthOf(shortened(name, most), size) + (most < name.length ? size : 0);
     if (width <= room) break;
     most = Math.max(7, Math.min(most - 1, Math.floor((most * room) / width)));
@@ -125,7 +128,10 @@ function fittingLength(name: string, size: number, room: number): number {
 export const fittedNames = (names: string[], size: number, room: number) =>
   shortenedApart(names, (name) => fittingLength(name, size, room));
 
-/** The number of columns with which `count` tiles are largest. `aspect` is the ideal width of a tile for a height of 1. */
+/**
+ * Returns the number of columns that makes `count` tiles largest. `aspect` is the ideal ratio of a tile's
+ * width to its height.
+ */
 function columnsFor(count: number, width: number, height: number, aspect: number, orientation: unknown) {
   const sizeWith = (columns: number) =>
     Math.min(width / columns / aspect, height / Math.ceil(count / columns));

@@ -16,7 +16,7 @@ import { format, joined } from './units';
 const pointAt = (share: number, radius: number) =>
   [radius * Math.sin(share * 2 * Math.PI), -radius * Math.cos(share * 2 * Math.PI)] as const;
 
-/** Each edge is made of two arcs, because one can't be a full circle. */
+/** Each edge is made of two arcs, because a single SVG arc can't be a full circle. */
 function sector(from: number, to: number, inner: number, outer: number): string {
   const arcs = (radius: number, sweep: number, end: number) =>
     [(from + to) / 2, end]
@@ -67,7 +67,8 @@ export function Pie(view: ViewProps) {
     entries: slices
       .filter(({ column }) => !isHidden(column, 'legend'))
       .map((slice) => ({ ...slice, figures: figures.map((each) => slice[each]) })),
-    // In a list, the figures are clear without a title, which would take the room of the names.
+    // A list has no titles for the figures. They are clear without titles, which would take space from the
+    // names.
     titles: figures.map((each) => (!isTable ? '' : each === 'value' ? 'Value' : 'Percent')),
   };
   const labels = strings(options['displayLabels']);

@@ -23,7 +23,7 @@ export interface Reading {
 }
 
 export const MAX_READINGS = 500;
-/** Grafana's limit of rows for a panel that sets none. */
+/** Grafana's default limit on the number of rows. */
 const DEFAULT_LIMIT = 25;
 
 function chosen(all: Column[], options: Json, { interpolate }: Context): Column[] {
@@ -96,7 +96,7 @@ export function readingsOf(
   const calcs = named.length > 0 ? named : [Array.isArray(options['calcs']) ? 'last' : 'lastNotNull'];
   for (const column of columns) {
     for (const calc of calcs.slice(0, MAX_READINGS - readings.length)) {
-      // A singlestat shows the first of a column of texts, rather than their average.
+      // For a text column, the old singlestat panel shows the first value instead of an average or a sum.
       const isText =
         options['column'] && column.field.type === 'string' && /^(avg|mean|sum|total)$/.test(calc);
       add(
@@ -109,7 +109,10 @@ export function readingsOf(
   return { readings, note: cutNote(readings.length, columns.length * calcs.length, 'values') };
 }
 
-/** A singlestat's prefix and postfix belong to numbers, and the postfix doesn't repeat the unit. */
+/**
+ * Adds the prefix and the postfix of an old singlestat panel. They are added only to numbers, and a postfix
+ * that repeats the unit is dropped.
+ */
 export function affixed({ shown, column }: Reading, prefix: string, postfix: string): Formatted {
   if (shown.isMapped || shown.value === null) return shown;
   const { suffix = '' } = shown;
@@ -121,7 +124,10 @@ export function affixed({ shown, column }: Reading, prefix: string, postfix: str
   };
 }
 
-/** Names for small tiles. Series that are named by all their labels keep only those that differ. */
+/**
+ * Returns short names for small tiles. If the series are named by all their labels, only the labels that
+ * differ between them are kept.
+ */
 export function briefNames(readings: Reading[]): string[] {
   const names = readings.map(({ name }) => name);
   const isSelector = ({ name, column }: Reading) => name.endsWith('"}') && !column.config['displayName'];

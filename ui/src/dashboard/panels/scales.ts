@@ -12,14 +12,17 @@ export interface Scale extends Axis {
   value: (position: number) => number;
 }
 
-/** The least round step that is at least `rough`. */
+/** Returns the smallest round step that is at least `rough`. */
 export function roundStep(rough: number, unit = ''): number {
   if (unit === 'ms' && rough > 10e3) return 1e3 * secondsStep(rough / 1e3);
   if (unit === 's' || unit === 'dtdurations') return secondsStep(rough);
   return isBinary(unit) ? binaryStep(rough) : decimalStep(rough);
 }
 
-/** Labels have as few decimals as are needed to be exact, or else to differ. */
+/**
+ * Formats the labels of an axis with the fewest decimals that make them exact. If that takes too many, it
+ * uses the fewest decimals that make the labels distinct.
+ */
 export function labelled(values: number[], unit: string, zone: Zone): string[] {
   const withDecimals = (decimals: number) =>
     values.map((value) => trimmed(format(value, unit, decimals, zone)));
@@ -40,7 +43,8 @@ function linearRange(lines: Line[], unit: string): [number, number] {
   if (low > high) [low, high] = [0, 0];
   if (isBoolean(unit)) return [Math.min(0, low) - 0.05, Math.max(1, high) + 0.05];
   if (stackingOf(custom) === 'percent') return [low < 0 ? -1 : 0, high > 0 || low >= 0 ? 1 : 0];
-  // The height of a stack or a bar means something only from zero.
+  // The axis of stacks and bars includes zero, because their height is meaningful only when measured from
+  // zero.
   const isAmount = lines.some(
     ({ column }) => stackingOf(column.custom) !== 'none' || column.custom['drawStyle'] === 'bars',
   );
@@ -67,7 +71,8 @@ function logScale(lines: Line[], unit: string, zone: Zone): Scale {
   const base = Math.max(2, number(log) ?? 2);
   const linear = Math.abs(number(linearThreshold) ?? 1) || 1;
   const logOf = (value: number) => Math.log(value) / Math.log(base);
-  // A symmetric scale is linear near zero. On a plain one, zero and negative values lie below the chart.
+  // A symmetric log scale is linear near zero. On a plain log scale, zero and negative values lie below the
+  // chart.
   const position = (value: number) => {
     if (type !== 'symlog') return value > 0 ? logOf(value) : -Infinity;
     return Math.abs(value) <= linear
@@ -84,7 +89,8 @@ function logScale(lines: Line[], unit: string, zone: Zone): Scale {
     placed([custom['axisSoftMin'], custom['axisSoftMax']]),
   ]);
   const [hardMin, hardMax] = placed([config['min'], config['max']]).map(number);
-  // A bar that ends at the bottom of the chart would be invisible, as would every count of 1.
+  // With bars, the axis starts below the smallest value. Otherwise the bars of that value, such as every
+  // count of 1, would have no height.
   const hasBars = type !== 'symlog' && lines.some(({ column }) => column.custom['drawStyle'] === 'bars');
   const min = hardMin ?? (low > high ? 0 : Math.floor(low + (hasBars ? -1e-9 : 1e-9)));
   const wanted = hardMax ?? Math.ceil(high - 1e-9);
@@ -93,7 +99,10 @@ function logScale(lines: Line[], unit: string, zone: Zone): Scale {
   return { ...logAxis(min, max, base === 10 && type !== 'symlog', labels), position, value };
 }
 
-/** The scales by their keys. The first one is on the left and the others on the right, unless they say otherwise. */
+/**
+ * Returns the scales by their keys. The first scale is on the left and the others are on the right, unless
+ * `axisPlacement` is set.
+ */
 export function scalesOf(lines: Line[], zone: Zone): Map<string, Scale> {
   const scales = new Map<string, Scale>();
   for (const { scale: key, column } of lines) {

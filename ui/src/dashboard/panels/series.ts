@@ -10,7 +10,7 @@ import { isFiniteNumber } from './options';
 
 export const MAX_SERIES = 500;
 
-/** `undefined` stands at a time that only other series have. Unlike null, it is no gap. */
+/** `undefined` marks a time at which only other series have a sample. Unlike null, it doesn't cause a gap. */
 type Samples = (Value | undefined)[];
 
 export interface Series {
@@ -49,7 +49,7 @@ export const repeatNote = (series: Series[]) =>
     ? 'Of rows with the same time, only the last is drawn.'
     : '';
 
-/** The usual distance of times. */
+/** Returns the median distance between consecutive times, or `absent` if there are fewer than two times. */
 export function stepOf(times: number[], absent: number): number {
   const steps = Float64Array.from(times.slice(1), (time, at) => time - (times[at] ?? 0)).sort();
   return steps[steps.length >> 1] ?? absent;

@@ -59,7 +59,7 @@ function Sparkline({
   );
 }
 
-/** What a tile says in large and in small letters. */
+/** Returns the large text and the small text of a tile. */
 function wordsOf(reading: Reading, name: string, { options, panel, context }: ViewProps, count: number) {
   const mode = text(options['textMode']) || 'auto';
   const hasName =

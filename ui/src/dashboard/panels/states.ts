@@ -43,7 +43,7 @@ export function statesOf(
   return states;
 }
 
-/** If the file says nothing about colours, each of a few states gets its own. */
+/** Gives each state its own colour, if the file configures no colours and there are only a few states. */
 export function toldApart(rows: State[][], columns: Column[], theme: Theme): State[][] {
   const hasColours = ({ config }: Column) =>
     config['color'] || config['thresholds'] || list(config['mappings']).length > 0;
@@ -51,7 +51,8 @@ export function toldApart(rows: State[][], columns: Column[], theme: Theme): Sta
   if (columns.some(hasColours) || labels.length > MAX_LEGEND_STATES) return rows;
   return rows.map((states) =>
     states.map((state) => {
-      // A small whole number keeps its colour when other states come and go.
+      // If all states are single digits, the digit selects the colour. A state then keeps its colour when
+      // other states come and go.
       const index = labels.every((label) => /^\d$/.test(label))
         ? Number(state.label)
         : labels.indexOf(state.label);

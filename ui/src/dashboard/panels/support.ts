@@ -1,4 +1,4 @@
-// Refuses a panel whose picture would be wrong. `quorate dashboards check` applies the same rules.
+// Refuses a panel that would be drawn incorrectly. `quorate dashboards check` applies the same rules.
 
 import type { Json } from '../frame';
 import { hasQueries } from '../queries';
@@ -54,13 +54,14 @@ function checkOptions(type: string, options: Json) {
   }
 }
 
-/** Takes a panel after `migrate`, and throws `Unsupported`. */
+/** Throws `Unsupported` if the panel can't be shown. Expects a panel that `migrate` has converted. */
 export function check(panel: Json) {
   const type = text(panel['type']);
   if (!hasQueries(panel)) return;
   checkOptions(type, object(panel['options']));
   const isBucketed = ({ format, hide }: Json) => format === 'heatmap' && hide !== true;
-  // Grafana draws the buckets of such a query. Counting its samples would be another picture.
+  // Grafana draws the buckets that such a query returns. Our histogram would count its samples instead, which
+  // gives a different chart.
   if (type === 'histogram' && objects(panel['targets']).some(isBucketed))
     throw new Unsupported('a histogram of a query in the heatmap format');
   const defaults = defaultsOf(panel);

@@ -13,8 +13,8 @@ interface Scope {
 }
 
 /**
- * The longest template that is expanded. A name or a link is made for each series or cell, so a huge template
- * would be multiplied.
+ * The maximum length of a template that is expanded. A template is expanded for each series or cell, so a
+ * huge template would be copied many times.
  */
 export const MAX_EXPANDED = 10_000;
 

@@ -14,7 +14,7 @@ function rendered(node: Markup): ComponentChild {
   const children = node.children.map(rendered);
   if (tag === 'a')
     return href ? <Anchor url={href}>{textOf(node).trim() ? children : href}</Anchor> : children;
-  // The headings of a panel are not those of the page.
+  // Headings become `div` elements, so that they don't appear in the outline of the page.
   return /^h\d$/.test(tag) ? <div class={`dp-heading dp-${tag}`}>{children}</div> : h(tag, null, children);
 }
 

@@ -31,7 +31,7 @@ function rowsAt(all: Drawn[], stop: number, share: number | undefined, tooltip: 
   const nearest = [...rows].sort((a, b) => compare(a.distance, b.distance, false))[0];
   if (nearest && share !== undefined) nearest.isNearest = true;
   if (nearest?.isNearest && tooltip['mode'] === 'single') return [nearest];
-  // A long list is cut, so it starts with the largest values.
+  // A long list is truncated, so by default it is sorted with the largest values first.
   const order =
     tooltip['sort'] === 'asc' || tooltip['sort'] === 'desc'
       ? tooltip['sort']
@@ -39,7 +39,10 @@ function rowsAt(all: Drawn[], stop: number, share: number | undefined, tooltip: 
   return order ? rows.sort((a, b) => compare(a.shown.value, b.shown.value, order === 'desc')) : rows;
 }
 
-/** A stacked or transformed line is not drawn at its values, so an exemplar has no place on it. */
+/**
+ * Returns the exemplars to draw. Stacked and transformed lines get none, because they aren't drawn at their
+ * real values.
+ */
 function exemplarsOf(all: Drawn[]): NonNullable<Picture['exemplars']> {
   const placed = all.flatMap(({ line: { column }, scale }) => {
     if (stackingOf(column.custom) !== 'none' || column.custom['transform']) return [];

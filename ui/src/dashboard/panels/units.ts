@@ -6,7 +6,7 @@ import { dayText, pad } from '../../time_text';
 import { wallMs, type Zone } from '../../zone';
 import { dateText, fromNow, INVALID, ISO, isInvalid } from './dates';
 
-/** A stat shows the suffix in a smaller font. */
+/** A formatted value in parts, so that a stat panel can show the suffix in a smaller font. */
 export interface Formatted {
   prefix?: string;
   text: string;
@@ -21,7 +21,10 @@ export const joined = ({ prefix = '', text, suffix = '' }: Formatted) => prefix 
 export const trimmed = (shown: Formatted) =>
   joined({ ...shown, text: shown.text.replace(/(\.\d*[1-9])0+$|\.0+$/, '$1') });
 
-/** Without `decimals`, whole numbers have none, and others have about three significant digits. */
+/**
+ * Formats a number. If `decimals` is undefined, whole numbers get no decimals, and other numbers get about
+ * three significant digits.
+ */
 function fixed(value: number, decimals: number | undefined): string {
   // A rounding error, as in the mean of a constant, must not turn 100 into 100.0.
   const size = Number(Math.abs(value).toPrecision(12));
@@ -85,8 +88,9 @@ function financial(symbol: string, isAfter: boolean): Format {
 }
 
 /**
- * Returns a format for durations. `units` lists sizes as `name=size` or `name=size@from`. Names of three
- * letters or more get a plural, except for the name `singular`.
+ * Returns a format for durations. `units` lists the units as `name=size`, or as `name=size@from` if the unit
+ * is used from a value other than its size. Names of three letters or more get a plural, except the name that
+ * is passed as `singular`.
  */
 function timed(units: string, singular = ''): Format {
   const sizes = units.split(' ').map((unit): Size => {
@@ -116,7 +120,10 @@ const LENGTHS_MS = Object.entries({
   millisecond: 1,
 });
 
-/** Returns a format that writes durations such as `2 days, 3 hours`. Each decimal adds a unit. */
+/**
+ * Returns a format that writes durations such as `2 days, 3 hours`. Each requested decimal adds one smaller
+ * unit.
+ */
 function duration(unitMs: number, unit: string): Format {
   return (value, decimals = 0) => {
     let left = Math.abs(value) * unitMs;
@@ -136,7 +143,10 @@ function duration(unitMs: number, unit: string): Format {
 const ago = (value: number) => (value < 0 ? ' ago' : '');
 const hms = (s: number) => [s / 3_600, (s / 60) % 60, s % 60].map((part) => pad(Math.floor(part))).join(':');
 
-/** Returns a format that writes durations such as `1h:02m:03s:004ms`. Each decimal adds a unit. */
+/**
+ * Returns a format that writes durations such as `1h:02m:03s:004ms`. Each requested decimal adds one smaller
+ * unit.
+ */
 function clock(unitMs: number): Format {
   return (value, decimals = 3) => {
     const ms = Math.abs(value) * unitMs;

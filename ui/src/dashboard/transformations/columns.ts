@@ -2,7 +2,10 @@
 
 import { type Field, type Frame, nameOf, type Value } from '../frame';
 
-/** A join of many series with many points would otherwise exhaust the memory of the tab. */
+/**
+ * The maximum number of cells in a table. Without a limit, a join of many series with many points would
+ * exhaust the memory of the tab.
+ */
 export const MAX_CELLS = 5_000_000;
 
 export function checkSize(rows: number, columns: number) {
@@ -16,11 +19,14 @@ export const rowsOf = (frame: Frame): number[] => Array.from({ length: lengthOf(
 
 export const timeOf = (frame: Frame): Field | undefined => frame.fields.find(({ type }) => type === 'time');
 
-/** Whether the query returned the field under this name. Older files call a field `Value` that has its metric's name. */
+/**
+ * Returns whether `names` has the name under which the query returned the field. Older files use `Value` for
+ * a field that is named after its metric.
+ */
 export const hasRawName = ({ name, labels }: Field, names: ReadonlySet<unknown>): boolean =>
   names.has(name) || (names.has('Value') && labels?.['__name__'] === name);
 
-/** Files name a field as it is displayed, or as the query returned it. */
+/** Finds a field by name. A file may use the field's display name, or the name that the query returned. */
 export function fieldNamed(name: string, frame: Frame, frames: readonly Frame[]): Field | undefined {
   const names = new Set([name]);
   return (
@@ -43,7 +49,10 @@ export const renamed = (field: Field, displayName: string): Field => ({
   isRenamed: true,
 });
 
-/** The `refId` of a frame that a transformation made of several. Later steps and overrides can refer to it. */
+/**
+ * Returns the `refId` for a frame that a transformation has built from several frames. Later steps and
+ * overrides can refer to it.
+ */
 export const refIdOf = (id: string, frames: readonly Frame[]): string =>
   [id, ...frames.map(({ refId }) => refId)].join('-');
 
@@ -62,11 +71,11 @@ export function fieldOf(name: string, values: Value[]): Field {
   return { name, values, type: kind === 'string' || kind === 'boolean' ? kind : 'number' };
 }
 
-/** Tells apart rows by their values in some fields. */
+/** Returns a key that identifies a row by its values in the given fields. */
 export const keyOf = (fields: readonly Field[], row: number): string =>
   JSON.stringify(fields.map(({ values }) => String(values[row])));
 
-/** The items with equal keys, in the order of their first one. */
+/** Groups items by key. The groups are in the order in which their keys first occur. */
 export function grouped<T, K>(items: Iterable<T>, key: (item: T) => K): Map<K, T[]> {
   const groups = new Map<K, T[]>();
   for (const item of items) {

@@ -75,7 +75,10 @@ function valueMappingsOf(sources: Source[]): Json {
   return { mappings: [{ type: 'value', options: Object.fromEntries(results) }] };
 }
 
-/** The first result of one query configures the fields of the others, and is itself no longer shown. */
+/**
+ * Uses the first result of one query to configure the fields of the other results. That result is then no
+ * longer shown.
+ */
 export function configFromData(frames: Frame[], options: Json): Frame[] {
   const settings = frames.find(({ refId }) => refId === text(options['configRefId'], 'config'));
   if (!settings) return frames;
@@ -94,7 +97,10 @@ export function configFromData(frames: Frame[], options: Json): Frame[] {
     }));
 }
 
-/** Makes a field of each row. One column names it, one is its value, and the others are its settings or labels. */
+/**
+ * Turns each row into a field. One column gives the field's name, another gives its value, and the remaining
+ * columns give its settings or labels.
+ */
 export function rowsToFields(frames: Frame[], options: Json): Frame[] {
   return frames.map((frame) => {
     const sources = sourcesOf(frame, options);

@@ -5,7 +5,7 @@ import { patternOf } from '../patterns';
 import { objects, text, Unsupported } from '../read';
 import { checkSize, fieldNamed, fieldOf, lengthOf } from './columns';
 
-/** The most fields that are extracted from one line. */
+/** The maximum number of fields that are extracted from one line. */
 export const MAX_EXTRACTED = 1_000;
 
 type Parser = (source: string) => unknown;
@@ -87,7 +87,7 @@ export function extractFields(frames: Frame[], options: Json): Frame[] {
   return frames.map((frame) => {
     const source = fieldNamed(text(options['source']), frame, frames);
     if (!source) return frame;
-    // The labels of lines are an object in Grafana, whatever the format says.
+    // In Grafana, the labels of log lines are an object, so they are parsed as JSON regardless of the format.
     const parse = source.type === 'other' ? json : parser;
     const columns = new Map<string, unknown[]>();
     for (const [row, value] of source.values.entries()) {

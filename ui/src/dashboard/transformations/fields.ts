@@ -53,7 +53,7 @@ export function filterByRefId(frames: Frame[], options: Json): Frame[] {
   );
 }
 
-/** A new name can have the variables of its field, as a display name can. */
+/** Expands the template of a field's new name. Like a display name, it can use the field's variables. */
 const newNameOf = (template: string, field: Field, frame: Frame, encode?: (text: string) => string) =>
   expand(template, { field, frame, name: nameOf(field, frame, [frame]) }, String, encode);
 
@@ -196,7 +196,7 @@ function reduceRow(options: Json, frames: Frame[]): Calculation {
 export function calculateField(given: Frame[], options: Json): Frame[] {
   const isSeries = options['timeSeries'] !== false;
   const mode = text(options['mode']) || 'reduceRow';
-  // A calculation with a fixed number applies to each series.
+  // A calculation with a fixed number applies to each series separately, so the series aren't joined.
   const { right } = object(options['binary']);
   const isFixed = mode === 'binary' && number(object(right)['fixed'] ?? right) !== undefined;
   const frames = isSeries && !isFixed && given.every(timeOf) ? joinByField(given, {}) : given;

@@ -17,12 +17,15 @@ import {
 } from './columns';
 import { repeatsTimes, withGaps } from './samples';
 
-/** A row of a join: its key, and the row of each frame that has it. */
+/** A row of a join: its key, and for each frame the index of the row with that key, if there is one. */
 type Joined = [key: Value, rows: (number | undefined)[]];
 
 const rowsByKey = ({ values }: Field) => grouped(values.keys(), (row) => values[row] ?? null);
 
-/** One row for each key, with the last row of each frame that has it. Numeric keys are sorted. */
+/**
+ * Returns one row for each key. If a frame has a key several times, its last row with that key is used.
+ * Numeric keys are sorted.
+ */
 function alignedRows(keys: Field[]): Joined[] {
   const [first = []] = keys.map(({ values }) => values);
   const isSame = ({ values }: Field) =>
@@ -36,7 +39,10 @@ function alignedRows(keys: Field[]): Joined[] {
   return all.map((key): Joined => [key, indexes.map((index) => index.get(key)?.at(-1))]).sort(byKey);
 }
 
-/** Pairs all rows with equal keys, as SQL does. With `keepsAll`, the rows without a partner follow. */
+/**
+ * Pairs all rows with equal keys, as a join in SQL does. If `keepsAll` is set, the rows without a partner are
+ * appended.
+ */
 function pairedRows(keys: Field[], keepsAll: boolean): Joined[] {
   let joined = keys[0]?.values.map((key, row): Joined => [key, [row]]) ?? [];
   for (const [before, field] of keys.slice(1).entries()) {
@@ -57,7 +63,7 @@ function pairedRows(keys: Field[], keepsAll: boolean): Joined[] {
   return joined;
 }
 
-/** Joins by a field, or else by time. A frame without that field is left out. */
+/** Joins by the given field, or by time if no field is given. A frame without that field is left out. */
 export function joinByField(frames: Frame[], options: Json): Frame[] {
   if (frames.length < 2) return frames;
   const name = text(options['byField']);
@@ -80,8 +86,8 @@ export function joinByField(frames: Frame[], options: Json): Frame[] {
       .map((field) => ({
         ...field,
         name: field.name === 'Value' && frame.name ? frame.name : field.name,
-        // Every field gets `labels`, even empty ones, so that time fields are numbered like other fields of
-        // equal name.
+        // Every field gets a `labels` object, even an empty one, so that time fields are numbered like other
+        // fields of equal name.
         labels: { ...(frame.name && field.name !== 'Value' && { name: frame.name }), ...field.labels },
         heldName: undefined,
         isPadded: mode === 'outer' || field.isPadded,
@@ -92,7 +98,10 @@ export function joinByField(frames: Frame[], options: Json): Frame[] {
   return [{ refId: refIdOf('joinByField', frames), fields: [key, ...fields] }];
 }
 
-/** Rows become one if they agree in the fields that all frames have, and contradict each other in no other field. */
+/**
+ * Merges frames into one table. Rows are merged if they agree in the fields that all frames have, and
+ * conflict in no other field.
+ */
 export function merge(given: Frame[]): Frame[] {
   const frames = given.filter(({ fields }) => fields.length > 0);
   if (frames.length < 2) return given;
@@ -136,8 +145,8 @@ export function merge(given: Frame[]): Frame[] {
   }
   const fields = columns.map(([name, namesakes]): Field => {
     const [first = fieldOf(name, [])] = namesakes;
-    // A name from a query's legend stays if it applies to the whole column. A name from a transformation is
-    // lost.
+    // A name from a query's legend is kept if all merged fields have that name. A name from a transformation
+    // is dropped.
     const isNamed =
       first.labels &&
       !first.isRenamed &&

@@ -4,7 +4,9 @@ import { type Field, type Frame, type Json, nameOf, type Value } from '../frame'
 import { list, object, text } from '../read';
 import { checkSize, fieldNamed, grouped, hasRawName, refIdOf, renamed, rowsOf, withRows } from './columns';
 
-/** The most fields or frames that a step makes. Each of them costs far more than a cell. */
+/**
+ * The maximum number of fields or frames that a step creates. A field or a frame costs far more than a cell.
+ */
 const MAX_MADE = 10_000;
 
 export function checkMade(count: number, things: string) {
@@ -18,7 +20,10 @@ const EMPTY_CELLS = new Map<unknown, Value>([
   ['false', false],
 ]);
 
-/** Turns three columns into a table with one of them down the side and one across the top. */
+/**
+ * Pivots three columns into a matrix. One column names the rows, another names the columns, and the third
+ * fills the cells.
+ */
 export function groupingToMatrix(frames: Frame[], options: Json): Frame[] {
   const [frame] = frames;
   if (!frame || frames.length > 1) return frames;
@@ -42,7 +47,10 @@ export function groupingToMatrix(frames: Frame[], options: Json): Frame[] {
   ];
 }
 
-/** Makes a row of each field and a field of each row. A first field of texts or times names the new fields. */
+/**
+ * Turns each field into a row, and each row into a field. If the first field holds texts or times, its values
+ * name the new fields.
+ */
 export function transpose(frames: Frame[], options: Json): Frame[] {
   const empty = options['emptyValue'] === 'null' ? null : (EMPTY_CELLS.get(options['emptyValue']) ?? '');
   const written = (value: Value = null) => (value === null ? empty : String(value));
@@ -72,7 +80,10 @@ export function transpose(frames: Frame[], options: Json): Frame[] {
   });
 }
 
-/** Splits the first frame into one for each combination of values in some fields. As in Grafana, other frames are dropped. */
+/**
+ * Splits the first frame into one frame for each combination of values in the chosen fields. As in Grafana,
+ * other frames are dropped.
+ */
 export function partitionByValues(frames: Frame[], options: Json): Frame[] {
   const [frame] = frames;
   const chosen = new Set(list(options['fields']));

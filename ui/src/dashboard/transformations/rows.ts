@@ -101,8 +101,8 @@ export function filterByValue(frames: Frame[], options: Json): Frame[] {
 }
 
 /**
- * Returns the calculations for a field. A field by which rows are grouped can only be counted, although files
- * still list the calculations that it had before.
+ * Returns the calculations for a field. A field by which rows are grouped can only be counted, although a
+ * file may still list calculations from before the field was used for grouping.
  */
 function aggregationsOf({ operation, aggregations }: Json): unknown[] {
   const ids = [...new Set(list(aggregations))];
@@ -146,7 +146,10 @@ export function groupBy(frames: Frame[], options: Json): Frame[] {
   });
 }
 
-/** Grafana's table has NaN where values give no result, and nothing where there is no value. */
+/**
+ * Applies a calculation. As in Grafana's table, the result is NaN if the values give no result, and null if
+ * there are no values.
+ */
 const resultOf = (id: string, values: Value[]): Value =>
   reduce(id, values) ?? (values.length === 0 || id === 'first' || id === 'last' ? null : Number.NaN);
 

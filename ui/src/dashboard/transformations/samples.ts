@@ -1,5 +1,6 @@
-// A series arrives with null at each step without a sample. Grafana adds these nulls only to charts over time. So
-// transformations, tables and stats see only the samples: otherwise `last` would be null, and the sum of a gap zero.
+// Adds and removes the gaps of series. A series arrives with null at each step that has no sample, but
+// Grafana adds such nulls only for charts over time. So transformations, tables and stats are given only the
+// samples. Otherwise `last` could be null, and the sum of a gap would be zero.
 
 import type { Field, Frame, Value } from '../frame';
 import { checkSize, rowsOf, timeOf, withRows } from './columns';
@@ -8,8 +9,8 @@ import { checkSize, rowsOf, timeOf, withRows } from './columns';
 type TimeField = Field & { steps?: readonly Value[] };
 
 /**
- * Removes the rows that have no sample. A frame is filtered only once, because a null that a transformation
- * made is a row like any other.
+ * Removes the rows that have no sample. A frame is filtered only once, because a row with a null that a
+ * transformation produced must be kept.
  */
 export function samplesOnly(frame: Frame): Frame {
   const [time, ...others]: TimeField[] = frame.fields;
