@@ -2,8 +2,8 @@
 //!
 //! A sync of the journal waits for everything that was sent to the disk before it. So threads of the low lane sync
 //! their files in small pieces, and the whole process syncs only one piece at a time. After each piece, the threads
-//! pause for as long as the piece's sync took. As a result, they slow down when the disk does, and use at most half of
-//! the disk's time.
+//! pause for as long as the piece's sync took, up to `MAX_PAUSE`. As a result, they slow down when the disk does. They
+//! use at most half of the disk's time, unless a sync takes longer than `MAX_PAUSE`.
 //!
 //! `sync_file_range` would not work here, because it leaves the piece in the device's cache, which the journal's next
 //! sync then has to flush.

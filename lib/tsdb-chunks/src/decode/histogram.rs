@@ -91,8 +91,8 @@ impl Layout {
         })
     }
 
-    /// Returns a histogram of this layout with all counts zero. If the sum is a stale marker, the histogram has no
-    /// layout.
+    /// Returns a histogram with this layout, whose counts the caller fills in. If the sum is a stale marker, the
+    /// histogram has no layout.
     fn empty(&self, timestamp: i64, sum_bits: u64, reset_hint: u32) -> Histogram {
         let sum = Some(f64::from_bits(sum_bits));
         if sum_bits == STALE_NAN_BITS {

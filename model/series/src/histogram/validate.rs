@@ -11,7 +11,7 @@ pub enum HistogramError {
          buckets, or {CUSTOM_SCHEMA} for custom buckets, got schema {0}"
     )]
     Schema(i32),
-    /// A span overlaps the previous span.
+    /// A span has a negative offset. Only the first span on each side of an exponential histogram may have one.
     #[error("{side}span number {number} with offset {offset}: histogram has a span whose offset is negative")]
     SpanOffset {
         /// The prefix of the message that names the side, including its separator.
@@ -88,7 +88,7 @@ pub enum HistogramError {
     CustomBounds {
         /// How many bounds there are.
         bounds: usize,
-        /// The total length of the spans.
+        /// The sum of the spans' offsets and lengths.
         length: u64,
     },
     /// A histogram with custom buckets has a `zero_count` other than 0, although it can't have a zero bucket.

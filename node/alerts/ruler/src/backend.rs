@@ -37,7 +37,7 @@ pub(crate) trait Log: Send + Sync {
     fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<(), ApiError>>;
 
     /// Returns the term in which this replica is the leader, or `None` if it isn't the leader as far as it knows. Work
-    /// that a leader began is valid only within that term, because other nodes may have led before its next term.
+    /// is valid only in the term in which it began: if this replica is elected again, others may have led in between.
     fn lead_term(&self) -> Option<u64>;
 
     /// Whether this replica may serve reads when it can't catch up. A joining replica may not, because it may be empty.

@@ -224,8 +224,8 @@ impl Document for Schedule {
     const NAME: &'static str = "schedule";
 }
 
-/// The held backups in the cluster's own store that each end a former history, the oldest first. A history ends when
-/// the next backup doesn't continue it, as after a restore or a recovery.
+/// The last backup of each former history in the cluster's own store, if that backup is held. The oldest comes first.
+/// A history ends when the next backup doesn't continue it, as after a restore or a recovery.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Held {
     pub(crate) backups: Vec<BackupId>,
@@ -262,7 +262,8 @@ pub(crate) struct Seeds {
     /// qualifies.
     #[serde(rename = "founding")]
     pub(crate) instance: String,
-    /// Whether the backups are in `store.url`, and not in `restore_from`. It is false after a recovery without `store.url`.
+    /// Whether the backups are in `store.url`, which is the case after a recovery with `store.url`. It is false after a
+    /// restore, whose backups are in `restore_from`, and after a recovery without `store.url`.
     pub(crate) is_in_own_store: bool,
     /// Until this time, samples that pass their retention are hidden but not deleted.
     pub(crate) held_until_ms: i64,

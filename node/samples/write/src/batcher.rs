@@ -23,8 +23,8 @@ const MAX_OWN_PART_BYTES: usize = 1 << 20;
 pub enum Origin {
     /// Any client. Such writes are refused while their shard has no room, that is, while `Room` reports a shortage.
     Outside,
-    /// A node's own metrics. They are stored even if the shard has no room, because they report that shortage. Each
-    /// node sends one batch of them at a time.
+    /// A node's own metrics. They are stored even if the shard has no room, because they report that shortage. They
+    /// are still refused if this node's disk is at its floor. Each node sends one batch of them at a time.
     OwnMetrics,
 }
 
@@ -127,9 +127,8 @@ async fn commit(replica: &Replica, parts: &[Bytes], now_ms: i64) -> Result<Vec<C
         .collect())
 }
 
-/// A planted bug: responds as soon as the log index that `reached` returns is past the current end of the leader's log,
-/// which is where the entry will be appended. The outcome of apply is not known yet, so every sample is reported as
-/// stored.
+/// A planted bug: proposes the entry, and responds as soon as `reached` returns an index beyond the last one that the
+/// log had before the proposal. The outcome of apply is not known yet, so every sample is reported as stored.
 async fn respond_early(
     replica: &Replica,
     entry: Bytes,

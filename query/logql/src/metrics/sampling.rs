@@ -42,7 +42,7 @@ pub(super) struct Sampling {
 }
 
 impl Sampling {
-    /// Plans the sampling. `stages` are the stages that the store's filter doesn't cover.
+    /// Plans the sampling. `stages` are the stages that remain after the filter that line groups apply as they read.
     pub(super) fn new(range: &Range, mut stages: Vec<Stage>, enclosing: Enclosing<'_>) -> Sampling {
         let (sum, outer_grouping) = match enclosing {
             Enclosing::Sum(grouping) => (Some(grouping), None),

@@ -27,7 +27,7 @@ async fn lone_survivor(leads: bool) -> (Cluster<Rt>, u64) {
 
 /// Waits until the group reports a quorum again. The status is published some milliseconds late, so the quorum works
 /// slightly before it is reported.
-async fn bootstrap_again(group: &Group<Rt>) {
+async fn until_quorum_is_reported(group: &Group<Rt>) {
     let found = async {
         while group.quorum_lost().is_some() {
             tokio::time::sleep(Duration::from_millis(5)).await; // between looks; the condition decides
@@ -77,7 +77,7 @@ async fn a_leader_without_quorum_says_so_soon() {
     let back = cluster.ids().into_iter().find(|n| *n != leader).unwrap();
     cluster.start(back).await;
     cluster.commit("four").await;
-    bootstrap_again(&group).await;
+    until_quorum_is_reported(&group).await;
     let all = cluster.converge(&[leader, back]).await;
     assert_eq!(all.first().unwrap(), "one");
     assert_eq!(all.last().unwrap(), "four");
@@ -99,7 +99,7 @@ async fn a_follower_of_nobody_says_so() {
     let back = cluster.ids().into_iter().find(|n| *n != follower).unwrap();
     cluster.start(back).await;
     cluster.commit("two").await;
-    bootstrap_again(&group).await;
+    until_quorum_is_reported(&group).await;
     cluster.shutdown().await;
 }
 

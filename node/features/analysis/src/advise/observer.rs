@@ -23,7 +23,7 @@ pub(super) const LAST_READ: &str = "usage_last_read";
 /// A metric with the label `node`. The value of a sample is a time. The sample says that the node has stored every read
 /// from that time until the sample's timestamp.
 pub(super) const OBSERVED_SINCE: &str = "usage_observed_since";
-/// How often reads are stored.
+/// How long to wait for a new read before storing the reads anyway.
 pub(super) const INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// How long to wait before storing a new read, so that it is stored together with the reads that follow it.
 const GATHER: Duration = Duration::from_secs(2);

@@ -122,7 +122,8 @@ impl Incident {
     }
 
     /// Finds three changes from the point `from` on: the largest at the focus, the largest near the focus, and the
-    /// largest anywhere. Returns the nearest to the focus among those that exceed the noise.
+    /// largest anywhere. Returns one of those that exceed the noise. It prefers a change near the focus, then a change
+    /// that is no outlier, then the nearest, and then the most certain.
     fn nearest(values: &[f64], from: usize, focus: Focus) -> Option<Incident> {
         let found = [MIN_SLACK, focus.near, values.len()]
             .into_iter()
@@ -163,8 +164,8 @@ impl Incident {
             && next.shift.surprise < STRONG_SURPRISE
             && (next.shift.after - next.shift.before).abs() < (after - before).abs() / 4.0;
         // Even a series that wanders is calm over some short stretch, so a later change can look clear against a short
-        // baseline. The points up to this change are therefore dropped from the baseline only if this change is at
-        // least as certain as the later change.
+        // baseline. `next` was measured only on the points after this change, so it is accepted only if this change is
+        // at least as certain as `next`.
         let is_meant = next.distance < self.distance
             && self.certainty() >= next.certainty()
             && next.shift.baseline >= MIN_HISTORY.max(focus.delay)
@@ -175,7 +176,7 @@ impl Incident {
     }
 
     /// If a far larger change follows after the focus, measures this change again on the points before the larger
-    /// change. Returns `None` if no such change follows.
+    /// change. Returns `None` if no such change follows, or if this change then no longer exceeds the noise.
     fn before_larger(&self, values: &[f64], focus: Focus) -> Option<Incident> {
         let onset = self.shift.during.start;
         let len = values.len();

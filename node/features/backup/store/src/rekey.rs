@@ -15,8 +15,8 @@ use crate::store::BackupStore;
 pub enum KeyChange {
     /// The key isn't changed: the keys that opened the store before still do.
     None,
-    /// One of the keys that opened the store so far keeps working. The first key of the key file opens the store too,
-    /// unless both headers were lost.
+    /// One header keeps an old key, for readers that lack the new key. The other header gets the first key of the key
+    /// file, unless both headers were lost.
     Partial,
     /// Only the first key opens the store.
     Complete,
@@ -44,8 +44,8 @@ impl BackupStore {
         self.keys.header(self.secrets.first(), rand::random())
     }
 
-    /// Rewrites the headers that are missing or damaged, and changes the key as far as `change` says. Only the owner
-    /// may change the key, unless the store has no owner.
+    /// Rewrites the headers that are missing or damaged, and changes the key as far as `change` says. Before it
+    /// changes the key, the caller must make sure that it owns the store, or that the store has no owner.
     pub async fn mend_headers(&mut self, change: KeyChange) -> Result<(), StoreError> {
         let kept = self.header_to_keep();
         for at in (0..HEADERS.len()).rev() {

@@ -48,8 +48,8 @@ trait Kernel: Clone + Send {
     /// The function's value over a window, which holds at least one sample.
     fn evaluate(&mut self, window: &Window<'_>) -> Option<f64>;
 
-    /// A fast path for a window that is aligned with its samples like the previous one. Returns `None` if the fast path
-    /// doesn't apply, and the caller then calls `evaluate`.
+    /// A fast path for a window whose samples are at the same offsets from its start as those of the previous window.
+    /// Returns `None` if the fast path doesn't apply, and the caller then calls `evaluate`.
     fn evaluate_shifted(&self, values: &[f64]) -> Option<f64> {
         let _ = values;
         None
