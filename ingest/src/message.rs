@@ -86,7 +86,7 @@ impl<'a> Message<'a> {
         Ok(parts)
     }
 
-    /// Returns the raw bits of the numeric fields 1 to `N`.
+    /// Returns the raw bits of the varint and 64-bit fields 1 to `N`.
     #[inline(always)]
     pub(crate) fn numbers<const N: usize>(mut self) -> Result<[Option<u64>; N], DecodeError> {
         let mut numbers = [None; N];

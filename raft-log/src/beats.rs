@@ -29,8 +29,9 @@ impl<I: Instant> Beats<I> {
     }
 }
 
-/// Waits until `beat`, a time that `Beats::next` has returned. This uses a timeout instead of a sleep, because the
-/// runtime may round a sleep up, which would cost a separate wake-up.
+/// Waits until `beat`, a time that `Beats::next` has returned. This uses a timeout instead of a sleep, because our
+/// `TokioRuntime` rounds sleeps up, but not timeouts. A sleep could end after the beat, and so need a wake-up of its
+/// own.
 pub(crate) async fn until_beat<R: AsyncRuntime>(beat: R::Instant) {
     let _ = R::timeout_at(beat, std::future::pending::<()>()).await;
 }

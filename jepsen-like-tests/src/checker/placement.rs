@@ -1,6 +1,6 @@
 //! Checks that each series belongs to only one shard in a ring epoch. A history reveals the shard of a series through
-//! batches of a single series, and through reads that touched only one shard. In the end, the shards together must hold
-//! each series once.
+//! batches of a single series, and through reads that touched only one shard. Batches of the same series must also go
+//! to the same shards.
 
 use std::collections::{BTreeSet, HashMap};
 

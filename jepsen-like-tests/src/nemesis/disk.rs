@@ -160,7 +160,7 @@ impl Fault for SyncFails {
     }
 
     fn claims(&self) -> Vec<Claim> {
-        // Also claim the cuts, because a node that is cut off has nothing to sync.
+        // Keep network cuts from running at the same time, because a node that is cut off has nothing to sync.
         let others = [Claim::Disk(self.victim), Claim::Cuts];
         [self.claims.clone(), others.to_vec()].concat()
     }

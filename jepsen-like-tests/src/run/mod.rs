@@ -280,8 +280,9 @@ async fn start_load(
         shards,
         seed,
     };
-    // A run in which every fault is a lasting one starts no probes of shards. Probes of shards measure failovers and
-    // send most of the requests, so they would only slow down the probes of availability.
+    // With `Some(1)`, every fault runs alone and lasts long enough to check availability. Such a run doesn't measure
+    // failovers, so it skips the probes of shards. They send most of the requests, and would slow down the checks of
+    // availability.
     let workload = match options.mix.lasting_every {
         Some(1) => workload::start_without_probes(nodes, load, recorder)?,
         _ => workload::start_all(nodes, load, recorder).await?,
@@ -323,8 +324,8 @@ fn check_cluster(
     Ok(())
 }
 
-/// Runs the nemesis, and monitors the cluster meanwhile. Returns an error if the nemesis or the leader monitor
-/// panicked, the faults that were injected, and the error messages of the process monitor.
+/// Runs the nemesis, and monitors the cluster meanwhile. Returns three things: a result, the injected faults, and the
+/// error messages of the process monitor. The result is an error if the nemesis or the leader monitor panicked.
 fn run_faults(options: &RunOptions, context: &FaultContext<'_>) -> (Result<()>, Injected, Vec<String>) {
     let stop_faults = AtomicBool::new(false);
     let stop_monitors = AtomicBool::new(false);

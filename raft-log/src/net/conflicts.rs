@@ -1,8 +1,8 @@
 //! Tells openraft where a member's log ends, after that member has rejected entries.
 //!
 //! Without this hint, openraft finds the last common entry by a binary search, which takes a round trip for each
-//! doubling of the log. Between regions that takes seconds, and it can hold up all commits. The rejection itself has no
-//! room for a hint, because earlier releases couldn't read it. So the member is asked for its last entry.
+//! doubling of the log. Between regions that takes seconds, and it can hold up all commits. The rejection carries no
+//! hint on the wire, because earlier releases couldn't decode one. So the member is asked for its last entry.
 
 use openraft::AsyncRuntime;
 use openraft::raft::{AppendError, AppendResult, ConflictHint};

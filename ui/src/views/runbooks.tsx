@@ -24,7 +24,7 @@ async function loadPages(signal: AbortSignal): Promise<Pages> {
   return pages;
 }
 
-/** The anchor that the links of the manual have for a heading. */
+/** Converts a heading to the `#anchor` by which the manual links to it. */
 const anchorOf = (heading: string) =>
   heading
     .toLowerCase()

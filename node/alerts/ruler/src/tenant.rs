@@ -84,7 +84,7 @@ impl Tenant {
     }
 
     /// Corrects the state of rules after the clock was set back: every stored time that is later than `latest_ms`
-    /// becomes `now_ms`.
+    /// becomes `now_ms`. The exception is a firing alert's `active_at_ms`, which keeps its distance from `fired_at_ms`.
     pub(crate) fn set_rules_back(&mut self, now_ms: i64, latest_ms: i64) {
         let set_back = |time_ms: &mut i64| {
             if *time_ms > latest_ms {
@@ -132,7 +132,7 @@ pub(crate) fn config_bytes(
         .chain(source.map(|source| &source.text))
         .map(String::len)
         .sum();
-    // The leader holds each text twice: as a row and as a value.
+    // The leader holds each text twice: encoded in the group's table, and decoded in `Tenant`.
     config.memory_bytes() + 2 * text_bytes
 }
 

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use hashbrown::HashTable;
 use parking_lot::{RwLock, RwLockReadGuard};
 
-/// The cache has two *generations* of entries. Ending the younger one makes it the older one, and drops the previous
-/// older one. A generation with fewer series than this is never ended early: it ends only when it is full.
+/// The cache has two *generations* of entries, `young` and `old`. When `young` ends, it replaces `old`, whose entries
+/// are dropped. A generation with fewer series than this is never ended early: it ends only when it is full.
 const GENERATION_MIN: usize = 1 << 16;
 /// A generation with at least `GENERATION_MIN` series ends after this time, so that series that nobody sends any more
 /// are forgotten.
@@ -215,7 +215,8 @@ pub(super) struct LookUp<'a> {
     state: RwLockReadGuard<'a, State>,
     /// The position at which the next series is expected.
     expected: u32,
-    /// The position that is tried second: the entry after the last series that was found at an unexpected position.
+    /// The position that is tried second: the entry after the last series that was found through the hash table. If
+    /// this guess is right, the two guesses swap.
     strayed: u32,
     learnt: Vec<(u128, KnownSeries)>,
 }

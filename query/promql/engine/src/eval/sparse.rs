@@ -166,7 +166,7 @@ impl<T: Default> Sparse<T> {
         (&mut values[0], had != 0)
     }
 
-    /// Makes room for the steps of `steps` in one allocation, if there are no values yet.
+    /// Reserves one block for each word of `steps`, if nothing is allocated yet. The values are allocated later.
     pub(super) fn reserve(&mut self, steps: &Bits) {
         if self.blocks.capacity() == 0 {
             self.unaccounted.0 += grow(&mut self.blocks, steps.words().count());
