@@ -363,7 +363,8 @@ where
         let (reply, response) = oneshot::channel();
         let pending = call(&running);
         drop(running.life.spawn(async move {
-            let _ = reply.send(pending.await); // the client may have given up
+            // The client may have given up.
+            let _ = reply.send(pending.await);
         }));
         drop(running);
         let response = response.await.ok()?;

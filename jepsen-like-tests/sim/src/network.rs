@@ -162,7 +162,8 @@ impl Hub {
             .entry((from, to))
             .or_default()
             .push(notify);
-        let _ = notified.await; // dropping the sender is the signal
+        // The signal is that the sender is dropped.
+        let _ = notified.await;
     }
 
     /// Gives access to the message counts, and to the choice of which kind of message is dropped.
@@ -503,7 +504,8 @@ impl Network for Link {
                 let response = log
                     .handle_control(target.group, target.replica, kind, payload)
                     .await;
-                let _ = reply.send(response); // the caller may be gone
+                // The caller may be gone.
+                let _ = reply.send(response);
             }));
             drop(peer);
             let Ok(response) = response.await else {
@@ -552,7 +554,8 @@ impl Network for Link {
                 let received = log
                     .handle_snapshot(target.group, target.replica, header, frames)
                     .await;
-                let _ = reply.send(received); // the sender may be gone
+                // The sender may be gone.
+                let _ = reply.send(received);
             }));
             drop(peer);
             let sending = async move {

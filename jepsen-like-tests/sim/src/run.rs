@@ -107,7 +107,8 @@ async fn history(world: Arc<World>) -> Outcome {
     let (finished, done) = tokio::sync::oneshot::channel();
     world.spawn(async move {
         act(&script).await;
-        let _ = finished.send(()); // nobody waits when a rule was broken first
+        // Nobody waits for this message if a rule was broken first.
+        let _ = finished.send(());
     });
     let halted = Box::pin(world.halted());
     futures_util::future::select(Box::pin(done), halted).await;

@@ -26,7 +26,7 @@ use crate::cpu_monitor::CpuMonitor;
 use crate::history::{FaultKind, Impairment, Operation, Recorder};
 use crate::nemesis::context::FaultContext;
 use crate::report::{against, say};
-use crate::run::{HISTORY, keep_texts, verify};
+use crate::run::{HISTORY, keep_logs, verify};
 use crate::testbed::{Testbed, TestbedOptions, Wire};
 use crate::workload::services::{Brokers, Services};
 use crate::{nemesis, readback, workload};
@@ -218,7 +218,7 @@ fn measure<T>(
     })();
     runtime.shutdown_timeout(Duration::from_secs(10));
     recorder.finish()?;
-    keep_texts(&testbed, &directory)?;
+    keep_logs(&testbed, &directory)?;
     let history = recorder.operations();
     let availability = check_availability(&history);
     let (measured, verdict) = outcome.with_context(|| {

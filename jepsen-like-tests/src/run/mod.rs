@@ -125,7 +125,7 @@ pub fn run(options: &RunOptions) -> Result<RunResult> {
     let is_passed =
         |result: &RunResult| result.is_good() && result.ensure_not_void(options.mix.kinds).is_ok();
     if !checked.as_ref().is_ok_and(is_passed) {
-        keep_texts(&testbed, &options.out_dir)?;
+        keep_logs(&testbed, &options.out_dir)?;
     }
     testbed.stop()?;
     let result = checked.map_err(|error| with_starvation(error, &recorder))?;
@@ -351,7 +351,7 @@ fn run_faults(options: &RunOptions, context: &FaultContext<'_>) -> (Result<()>, 
 }
 
 /// Copies the nodes' logs to the output directory.
-pub(crate) fn keep_texts(testbed: &Testbed, out_dir: &Path) -> Result<()> {
+pub(crate) fn keep_logs(testbed: &Testbed, out_dir: &Path) -> Result<()> {
     for id in testbed.ids() {
         let log = testbed.log(id)?;
         std::fs::copy(&log, out_dir.join(format!("node-{id}.log")))

@@ -46,7 +46,8 @@ async fn power_cuts(seed: u64) {
                 })
             })
             .collect();
-        Rt::sleep(Duration::from_millis(next(60))).await; // virtual: the moment of the cut
+        // This sleep, in virtual time, chooses the moment of the power cut.
+        Rt::sleep(Duration::from_millis(next(60))).await;
         let cut: Vec<u64> = cluster.ids().into_iter().filter(|_| next(3) > 0).collect();
         for node in &cut {
             // A part of what was not synced may have reached the disk.
@@ -193,7 +194,8 @@ fn a_power_cut_amid_slow_elections_takes_no_vote_back() {
     for seed in 0..180 {
         SimRuntime::with_seed(seed).block_on(async {
             let (mut cluster, dead) = leaderless_with_slow_disks(2).await;
-            Rt::sleep(Duration::from_millis(500 + 15 * seed)).await; // virtual: the moment of the cut
+            // This sleep, in virtual time, chooses the moment of the power cut.
+            Rt::sleep(Duration::from_millis(500 + 15 * seed)).await;
             let mut cut = cluster.others(dead);
             // For some seeds, one node keeps running, and may already be the leader.
             cut.retain(|node| *node != seed % 4);

@@ -151,7 +151,8 @@ async fn a_state_machine_behind_the_purge_is_refused_at_open() {
         .wait_for("purged", LIMIT, |s| s.purged.is_some_and(|p| p.index == purged))
         .await
         .unwrap();
-    cluster.commit("two").await; // its sync makes the purge durable too
+    // The sync of this entry makes the purge durable too.
+    cluster.commit("two").await;
     cluster.power_cut(1, 0).await;
     cluster.machine_disk(1).wipe();
     let refused = cluster.try_start(1).await.unwrap_err();

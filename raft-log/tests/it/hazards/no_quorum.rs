@@ -30,7 +30,7 @@ async fn lone_survivor(leads: bool) -> (Cluster<Rt>, u64) {
 async fn until_quorum_is_reported(group: &Group<Rt>) {
     let found = async {
         while group.quorum_lost().is_some() {
-            tokio::time::sleep(Duration::from_millis(5)).await; // between looks; the condition decides
+            tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     let found = tokio::time::timeout(LIMIT, found).await;

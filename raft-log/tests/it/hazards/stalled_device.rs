@@ -119,7 +119,7 @@ async fn a_disk_that_never_answers_is_fatal_in_the_end() {
     );
     let fatal = async {
         while cluster.fatals.lock().is_empty() {
-            tokio::time::sleep(Duration::from_millis(10)).await; // between looks; the condition decides
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
     tokio::time::timeout(LIMIT, fatal).await.expect("waits for ever");

@@ -233,7 +233,7 @@ impl<R: AsyncRuntime> Cluster<R> {
                 if leads && all.iter().all(|s| s.leader == leader) {
                     return self.node_of(leader.unwrap());
                 }
-                R::sleep(Duration::from_millis(10)).await; // between looks; the condition decides
+                R::sleep(Duration::from_millis(10)).await;
             }
         };
         match R::timeout(LIMIT, agreed).await {
@@ -259,7 +259,8 @@ impl<R: AsyncRuntime> Cluster<R> {
                 if let Ok(committed) = self.group(leader).propose(command.clone()).await {
                     return committed.position.index;
                 }
-                R::sleep(Duration::from_millis(10)).await; // a refusal takes no virtual time
+                // A refusal takes no virtual time, so the clock would stand still without this pause.
+                R::sleep(Duration::from_millis(10)).await;
             }
         };
         R::timeout(LIMIT, done)
