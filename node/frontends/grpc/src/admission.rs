@@ -74,15 +74,13 @@ fn need(path: &str) -> Option<Need> {
             | "StartScrub",
         ) => Need::Cluster(Role::Admin),
         ("quorate.v1.Backups", "GetBackupStatus" | "GetArchiveStatus") => Need::Cluster(Role::Read),
-        // Any login may call this, because the administrator of a tenant has to know whether deleted data stays in the
-        // store for a while.
+        // Any login may call this: a tenant's administrator has to know whether deleted data stays in the store.
         ("quorate.v1.Backups", "HasArchive") => Need::Login,
         ("quorate.v1.Backups", "StartBackup" | "TakeOverStore" | "AcceptStore" | "DisableBackups")
         | ("quorate.v1.Backups", "ResumeCluster" | "DiscardLostItems")
         | ("quorate.v1.Recovery", "Survey" | "PlanRecovery" | "ApplyRecovery") => Need::Cluster(Role::Admin),
         ("quorate.v1.Cleaning", "GetCleaning") => Need::Tenant(Role::Admin),
-        // This needs an administrator of the cluster, because cleaning rules use the time and memory of nodes, which
-        // all tenants share.
+        // This needs a cluster administrator, because cleaning rules use CPU and memory that all tenants share.
         ("quorate.v1.Cleaning", "ApplyCleaning") => Need::Cluster(Role::Admin),
         ("quorate.v1.Dashboards", "ListDashboards" | "GetDashboard" | "CheckDashboard") => {
             Need::Tenant(Role::Read)
@@ -90,8 +88,7 @@ fn need(path: &str) -> Option<Need> {
         ("quorate.v1.Dashboards", "SaveDashboard" | "DeleteDashboard") => Need::Tenant(Role::Rules),
         ("quorate.v1.Scrape", "ListTargets") => Need::Tenant(Role::Read),
         ("quorate.v1.Scrape", "GetScrapeConfig") => Need::Tenant(Role::Admin),
-        // This needs an administrator of the cluster, because scrape jobs use the network and the files of the nodes,
-        // which belong to no tenant.
+        // This needs a cluster administrator, because scrape jobs use the nodes' own network and files.
         ("quorate.v1.Scrape", "ApplyScrapeConfig") => Need::Cluster(Role::Admin),
         ("quorate.v1.Traces", "GetTrace" | "SearchTraces" | "QueryTraceMetrics") => Need::Tenant(Role::Read),
         ("quorate.v1.Traces", "GetTracePage" | "ListTraceIds") => Need::Tenant(Role::Read),
