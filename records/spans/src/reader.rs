@@ -127,7 +127,7 @@ impl Reader {
         max_spans: usize,
         max_bytes: usize,
     ) -> Result<(Vec<Span>, u64), StoreError> {
-        self.read_trace(id, max_spans, max_bytes, None, FarSpans::SpanProjection)
+        self.read_trace(id, max_spans, max_bytes, None, FarSpans::Wanted)
     }
 
     /// Like [`Reader::trace`], but for a search, so a missing parent is not looked up in the archive. If `only` is set,

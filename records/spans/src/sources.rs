@@ -19,7 +19,7 @@ pub(crate) enum FarSpans {
     Ignored,
     /// Far spans are looked for if a parent is missing and the reader [may read the archive](Reader::may_read_archive).
     /// Otherwise the reader [records](Reader::has_skipped_archive) that it has skipped the archive.
-    SpanProjection,
+    Wanted,
     /// Far spans are always looked for.
     Required,
 }
@@ -57,7 +57,7 @@ pub(crate) fn needs_archive(reader: &Reader, id: TraceId, local: &[Source], far:
         for row in selected(&rows_of_trace(reader, source, &table, id)?) {
             start_ns = start_ns.min(table.starts()?[row]);
             end_ns = end_ns.max(table.starts()?[row].saturating_add(table.durations()?[row]));
-            if far == FarSpans::SpanProjection {
+            if far == FarSpans::Wanted {
                 ids.insert(table.ids(SPAN_IDS)?[row]);
                 parents.insert(table.ids(PARENT_IDS)?[row]);
             }
@@ -71,7 +71,7 @@ pub(crate) fn needs_archive(reader: &Reader, id: TraceId, local: &[Source], far:
         return Ok(true);
     }
     let lacks_parent = parents.iter().any(|parent| *parent != 0 && !ids.contains(parent));
-    if far == FarSpans::SpanProjection && !lacks_parent {
+    if far == FarSpans::Wanted && !lacks_parent {
         reader.skip_archive();
     }
     Ok(lacks_parent && reader.may_read_archive())
