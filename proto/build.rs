@@ -27,7 +27,8 @@ const JSON_MESSAGES: &[(&str, &str)] = &[
     ("ArchiveReads", "ArchiveReads"),
 ];
 
-/// The fields whose JSON form is something other than their plain value under their name in camel case.
+/// The fields that need custom serde attributes. All other fields are written as their plain value, under their name in
+/// camel case.
 const JSON_FIELDS: &[(&str, &str)] = &[
     ("MembershipStatus.meta_index", "#[serde(skip)]"),
     (
@@ -77,7 +78,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         })
         .collect();
     std::fs::write(out.join("methods.rs"), format!("&{methods:?}"))?;
-    // Payloads stay slices of the received message instead of copies.
+    // Generate `Bytes` fields, so that payloads are slices of the received message instead of copies.
     let mut builder = tonic_prost_build::configure().bytes(".quorate.internal.v1");
     if cfg!(feature = "json") {
         let public = descriptors
@@ -116,7 +117,7 @@ fn derive_json(mut builder: Builder, message: &DescriptorProto) -> Builder {
             .field_attribute(format!("{path}.{zero}"), undocumented);
     }
     for field in message.field.iter().filter(|field| field.r#type() == Type::Enum) {
-        // `.quorate.v1.ReplicaMove.Step` is `replica_move::Step`.
+        // Convert the protobuf name to a Rust path: `.quorate.v1.ReplicaMove.Step` becomes `replica_move::Step`.
         let mut names = field.type_name().rsplit('.');
         let inner = names.next().unwrap_or_default();
         let outer = names.next().unwrap_or_default();

@@ -1,5 +1,5 @@
-//! A fleet of hosts as node_exporter shows them: series, and values that move as the real ones do. The same
-//! arguments give the same bytes.
+//! A simulated fleet of hosts with node_exporter's series, whose values change as real ones do. The same arguments
+//! always give the same bytes.
 
 use crate::random::Random;
 use crate::wire::{self, put_varint};
@@ -139,11 +139,11 @@ enum Kind {
     Seconds,
     /// A whole number that goes up and down.
     Bytes,
-    /// Hundredths, up and down.
+    /// Goes up and down by hundredths.
     Load,
-    /// All digits of a float, different each time.
+    /// A random value that uses the full precision of a float.
     Noise,
-    /// Stays.
+    /// Never changes.
     Constant,
 }
 
@@ -181,7 +181,7 @@ struct Series {
     /// The offset of its host's scrapes within the interval.
     offset_ms: i64,
     host: usize,
-    /// Position in the shapes of a host.
+    /// The index of this series' shape among the shapes of a host.
     shape: usize,
 }
 
@@ -269,7 +269,8 @@ impl Hosts {
             samples.clear();
             for scrape in 0..i64::from(scrapes) {
                 series.advance(random, interval_ms);
-                // Tag and length, which is never above 127, then time and value.
+                // Encode a sample: its tag and length, then its value and time. The length is at most 127, so it takes
+                // one byte.
                 let from = samples.len() + 2;
                 samples.extend_from_slice(&[0x12, 0, 0x09]);
                 samples.extend_from_slice(&series.value.to_le_bytes());
@@ -290,7 +291,7 @@ impl Series {
     fn advance(&mut self, random: &mut Random, interval_ms: i64) {
         let roll = random.bits();
         self.value = match self.kind {
-            // Idle two times in three, as most counters of most hosts are.
+            // The counter stays unchanged two times in three, because most real counters are idle.
             Kind::Counter if !roll.is_multiple_of(3) => self.value,
             Kind::Counter => self.value + (roll >> 8 & 0xffff) as f64,
             Kind::Seconds => {
@@ -479,7 +480,8 @@ mod tests {
             let mut body = Vec::new();
             for scrape in (0..6).step_by(scrapes as usize) {
                 hosts.scrape(7..8, scrape * 15_000, scrapes, &mut body);
-                // These bytes all belong to the last sample, whose tag, length, value and time take more than that.
+                // The last sample takes more than 11 bytes with its tag, length, value and time, so these bytes all
+                // belong to it.
                 all.push(body.split_off(body.len() - 11));
             }
             all

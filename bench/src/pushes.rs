@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::wire::message;
 
-/// A host has measurements, each for some devices and with some fields.
+/// The number of measurements per host. Each measurement has `DEVICES` devices with `FIELDS` fields each.
 const MEASUREMENTS: u64 = 10;
 const DEVICES: u64 = 5;
 const FIELDS: u64 = 10;

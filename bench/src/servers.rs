@@ -1,4 +1,5 @@
-//! The servers compared: each fresh, on loopback, with its data in a directory of its own, and gone at the end.
+//! Starts and stops the servers that are compared. Each starts empty, listens on loopback, and has its own data
+//! directory, which is removed at the end.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -12,15 +13,15 @@ use rustix::process::Signal;
 use crate::load::{LoadOptions, Sent};
 use crate::{loki, measure, tempo};
 
-/// How long a server may take to show what it acknowledged.
+/// How long to wait for a server to make acknowledged samples visible to queries.
 const VISIBLE: Duration = Duration::from_secs(60);
-/// Longer than the month that a dashboard may show.
+/// The retention of the servers. It is longer than the month that a dashboard may show.
 const RETENTION: &str = "45d";
 const START: Duration = Duration::from_secs(120);
 const STOP: Duration = Duration::from_secs(300);
 /// The largest response, in bytes.
 pub(crate) const MAX_ANSWER: u64 = 1 << 30;
-/// The polling interval. It is short compared with a restart, which it times.
+/// The polling interval. Restarts are timed by polling, so the interval is much shorter than a restart.
 const POLL: Duration = Duration::from_millis(10);
 /// A server that uses less than this share of a core is neither flushing nor compacting.
 const QUIET_CORES: f64 = 0.05;
@@ -44,10 +45,10 @@ pub enum Product {
     /// One node.
     #[value(skip)]
     QuorateAlone,
-    /// One node without `quorate dev` around it, whose polling would blur the time of a start.
+    /// One node without `quorate dev`, whose polling would make the measured startup time imprecise.
     #[value(skip)]
     QuorateServer,
-    /// Debian's Alertmanager, with the `alertmanager.yml` of the directory that it is started below.
+    /// Debian's Alertmanager. It reads `alertmanager.yml` from the directory that is passed when it is started.
     #[value(skip)]
     Alertmanager,
     /// VictoriaTraces, single node. Debian lacks it, so it is started by [`Product::start_program`].
@@ -73,7 +74,8 @@ pub enum Product {
 /// Where servers keep their data while they are measured.
 #[derive(Debug, clap::Args)]
 pub struct DataArgs {
-    /// Where the servers keep their data meanwhile. Default: the system's temporary directory.
+    /// The directory in which the servers keep their data during the benchmark. Default: the system's temporary
+    /// directory.
     #[arg(long)]
     dir: Option<PathBuf>,
 }
@@ -130,9 +132,9 @@ pub struct Running {
     pub targets: Vec<String>,
     /// The URLs that take spans in OTLP.
     pub span_urls: Vec<String>,
-    /// Every process that serves.
+    /// The ids of all server processes.
     pub pids: Vec<u32>,
-    /// Where its data is.
+    /// The server's data directory.
     pub directory: PathBuf,
 }
 
@@ -291,7 +293,7 @@ impl Product {
             Product::Tempo => otlp = tempo::configure(&mut command, &data, &address)?,
             Product::NodeExporter => {
                 command.arg(format!("--web.listen-address={address}"));
-                // Only Debian's build turns this on, and it would call the system's bus.
+                // Turn off the systemd collector, which would call D-Bus. Only Debian's build has it on by default.
                 command.arg("--no-collector.systemd");
             }
         }
@@ -337,7 +339,7 @@ impl Product {
             ensure!(make.stdout(Stdio::null()).status()?.success(), "{make:?} failed");
         }
         let cluster = DevCluster::start(Command::new(program), &data, nodes, |command| {
-            // Leave room for the shards that `dev` starts with.
+            // Raise the limit on rules, so that it doesn't restrict the benchmarks.
             command.env("QUORATE_ALERTING_MAX_RULES", "1000000");
             more(
                 command
@@ -370,7 +372,8 @@ fn span_url(address: &str) -> String {
     format!("http://{address}/v1/traces")
 }
 
-/// Starts three nodes below `directory`, with default settings but for the number of shards, which `quorate dev` fixes.
+/// Starts three nodes below `directory`, with `shards` shards and otherwise default settings. `quorate dev` can't be
+/// used, because its number of shards is fixed.
 pub fn start_nodes(directory: &Path, shards: u32) -> Result<Vec<Running>> {
     let servers = (1..=3)
         .map(|id| Server::new(directory, id))
@@ -560,7 +563,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // A binary that records a profile writes it only in a graceful shutdown.
+        // Try a graceful shutdown first, because a binary that records a profile writes it only then.
         if !matches!(self.main, Main::Killed(_)) && self.process().check_running().is_ok() {
             let _stopped = self.process().terminate(STOP);
         }

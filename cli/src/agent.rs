@@ -21,8 +21,8 @@ use super::connect::parse_duration;
 use super::login::{LoginArgs, Token};
 use super::{print, scrape};
 
-/// The most log files that stay open. Log files get a quarter of the file descriptor limit, and scrape targets get the
-/// rest.
+/// The maximum number of log files that stay open. Log files get a quarter of the file descriptor limit, and scrape
+/// targets get the rest.
 const MAX_OPEN_LOG_FILES: u64 = 8_192;
 
 /// Flags of `quorate agent`.
@@ -67,8 +67,8 @@ pub struct AgentArgs {
     /// Where the host's root directory is mounted in a container, for the metrics of its file systems.
     #[arg(long, value_name = "DIR", conflicts_with = "no_host")]
     host_root: Option<PathBuf>,
-    /// The Kubernetes Node on which the agent's pod runs. It becomes the label `node`, and the lines of pods get their
-    /// workloads and labels from the API server.
+    /// The Kubernetes Node on which the agent's pod runs. Its name becomes the label `node`, and the agent adds each
+    /// pod's workload and labels from the API server to the pod's log lines.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     kubernetes_node: Option<String>,
     /// Follow the log files that match this glob, such as '/var/log/*.log'. Quote it, so that files which appear later
@@ -209,7 +209,7 @@ pub async fn run(args: AgentArgs) -> anyhow::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
-    // Each target needs a file descriptor for its connection.
+    // Raise the limit on open files, because each target needs a file descriptor for its connection.
     let defaults = Config::default();
     quorate_access::raise_limit(&defaults);
     let options = AgentOptions {
@@ -257,11 +257,11 @@ fn remote_write(args: &AgentArgs) -> anyhow::Result<RemoteWrite> {
         None => HttpConfig::default(),
     };
     add_login(&mut config, args)?;
-    // A redirect to a login page would end in a 200, with nothing stored.
+    // Don't follow redirects. A redirect to a login page would end in a 200, although nothing was stored.
     config.follow_redirects = false;
     tenant.map(quorate_api::check_tenant).transpose()?;
     let mut urls = args.url.clone();
-    // Spread agents with the same list over the nodes.
+    // Start at a random URL, so that agents with the same list spread over the nodes.
     urls.rotate_left(rand::random_range(0..args.url.len()));
     Ok(RemoteWrite {
         client: Client::new(&config, file.and_then(Path::parent).unwrap_or(Path::new("")))?,
@@ -270,7 +270,8 @@ fn remote_write(args: &AgentArgs) -> anyhow::Result<RemoteWrite> {
     })
 }
 
-/// Takes the credentials and certificates that `--http-config-file` doesn't set from flags and environment variables.
+/// Adds credentials and certificates from flags and environment variables, unless `--http-config-file` already sets
+/// them.
 fn add_login(config: &mut HttpConfig, args: &AgentArgs) -> anyhow::Result<()> {
     let tls = config.tls_config.as_ref();
     let has_certificate = tls.is_some_and(|tls| tls.cert.is_some() || tls.cert_file.is_some());
@@ -317,7 +318,7 @@ fn add_login(config: &mut HttpConfig, args: &AgentArgs) -> anyhow::Result<()> {
         }
     }
     if let Some(given) = login.tls {
-        // Relative paths would be resolved against the directory of --http-config-file.
+        // Make the paths absolute, because relative ones would be resolved against the directory of --http-config-file.
         let absolute = |path: Option<PathBuf>| path.map(std::path::absolute).transpose();
         let tls = config.tls_config.get_or_insert_default();
         if !has_authority {

@@ -69,7 +69,7 @@ pub async fn run(args: AuditArgs) -> anyhow::Result<()> {
 
 struct Record {
     request: Change,
-    /// The node that denied the request and its record, if it was denied.
+    /// If the request was denied: the id of the node that denied it, and that node's record of the refusal.
     refused: Option<(u64, Refusal)>,
 }
 

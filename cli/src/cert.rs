@@ -26,7 +26,7 @@ pub struct CertArgs {
 enum CertCommand {
     /// Create a certificate authority (CA) for a cluster, and certificates for its nodes and its administrator.
     ///
-    /// With --cluster-id, the new CA is one for an existing cluster, which keeps its data. The old CA isn't needed for
+    /// With --cluster-id, the new CA is for an existing cluster, which keeps its data. The old CA isn't needed for
     /// that.
     Init {
         /// The nodes, each with a host name or address that clients use: 1=host-1,2=host-2,3=host-3

@@ -38,7 +38,8 @@ enum ClusterCommand {
     },
     /// Compare the data of all replicas of each shard, span group and line group. Fails if any differ or are missing.
     ///
-    /// The shards come first. Each other group may then take an hour, or --timeout if that is longer.
+    /// The shards are compared first. After that, each span group and line group may take up to an hour, or up to
+    /// --timeout if that is longer.
     Checksums {
         /// Print JSON.
         #[arg(long)]
@@ -59,15 +60,16 @@ enum ClusterCommand {
     ///
     /// All nodes must run the new version. After this, you can no longer roll back.
     Finalize(ConnectArgs),
-    /// Let a restored cluster scrape, consume, evaluate rules, notify and make backups.
+    /// Let a restored cluster scrape, consume from Kafka, evaluate rules, notify and make backups.
     ///
-    /// Until then it is quiet, so that a rehearsal disturbs nobody.
+    /// A restored cluster does none of this until you resume it, so that rehearsing a restore disturbs nobody.
     Resume(NodesArgs),
-    /// Revive the cluster from its survivors, after a majority of some group's replicas is lost for good.
+    /// Revive the cluster from its surviving nodes, after a majority of some group's replicas is permanently lost.
     ///
-    /// Each such group goes on from its newest surviving replica, or else from the newest backup. Acknowledged writes may
-    /// be missing afterwards, so the command first shows which, and asks. It calls every survivor at the address that the
-    /// cluster has for it, and each restarts. If it is interrupted, run it again.
+    /// Each such group continues from its newest surviving replica, or from the newest backup if no replica has
+    /// survived. Acknowledged writes may be missing afterwards, so the command first shows what may be missing, and
+    /// asks for confirmation. It calls every survivor at the address that the cluster has for it, and each survivor
+    /// restarts. If the command is interrupted, run it again.
     ///
     /// If the survivors have a store.url, their next backup takes that store over from the lost nodes.
     Recover(RecoverArgs),

@@ -62,9 +62,10 @@ pub enum Command {
     /// To restore a whole backup, start empty nodes with `quorate server --restore-from STORE`.
     #[command(subcommand)]
     Backup(crate::backup::BackupCommand),
-    /// Show how much data is in the archive, or give up what is lost there.
+    /// Show how much data is in the archive, or give up archived data that is lost.
     ///
-    /// Backups move data that is older than its local retention to the archive, which is in their store.
+    /// Backups move data that is older than its local retention to the archive, which is in the same store as the
+    /// backups.
     #[command(subcommand)]
     Archive(crate::archive::ArchiveCommand),
     /// Manage scrape configurations, and list targets.

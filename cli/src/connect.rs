@@ -22,9 +22,10 @@ use crate::print;
 
 const UNKNOWN_OUTCOME: &str = "If this command changes something, the change may still take effect";
 
-/// The timeout of the probe. A node that takes longer is left to the client's own retries.
+/// The timeout for probing whether a node listens at an endpoint. If a node takes longer to respond, the command goes
+/// on, and relies on the client's own retries.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often `--follow-membership` asks for the nodes.
+/// How often `--follow-membership` fetches the list of nodes.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Flags of every command that talks to a cluster.
@@ -107,7 +108,8 @@ impl ConnectArgs {
                 status.cluster_id,
                 self.tenant().to_owned(),
             )),
-            // Credentials for a single tenant may not read the cluster's id.
+            // Credentials for a single tenant aren't allowed to read the cluster's id, so identify the cluster by its
+            // endpoints.
             Err(error) if error.code() == Some(quorate_client::ErrorCode::Forbidden) => {
                 let endpoints = client.endpoints().collect::<Vec<_>>().join(",");
                 Ok((client, endpoints, self.tenant_or_credential()))
@@ -177,8 +179,8 @@ impl NodesArgs {
         self.client_of(None).await
     }
 
-    /// A client of the development cluster whose nodes are at `endpoints`. Flags and variables may only choose among
-    /// them, so that a forgotten `QUORATE_ENDPOINT` can't direct the command at another cluster.
+    /// Returns a client of the development cluster whose nodes are at `endpoints`. Flags and variables may only choose
+    /// among these endpoints, so that a forgotten `QUORATE_ENDPOINT` can't direct the command at another cluster.
     pub(super) async fn client_among(mut self, endpoints: Vec<String>) -> anyhow::Result<Client> {
         if let Some(other) = self.endpoint.iter().find(|given| !endpoints.contains(given)) {
             bail!("{other} is no node of the development cluster; unset --endpoint and QUORATE_ENDPOINT");
@@ -292,7 +294,8 @@ async fn probe(client: &Client, address: &str) -> Option<ProbeError> {
         let greeted = greet(address, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
         match greeted {
             Err(error) => Some(ProbeError::Connection(error.to_string())),
-            // The peer is busy or speaks only HTTP/1. A node's HTTP port sends empty settings followed by GOAWAY.
+            // Check whether this is an HTTP port. No response means that the peer is busy or speaks only HTTP/1, and a
+            // node's HTTP port sends empty settings followed by GOAWAY.
             Ok(response)
                 if response.is_empty()
                     || matches!(response[..], [0, 0, 0, 0x4, _, _, _, _, _, _, _, _, 0x7, ..]) =>
@@ -314,7 +317,7 @@ async fn probe(client: &Client, address: &str) -> Option<ProbeError> {
 async fn greet(address: &str, greeting: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut connection = TcpStream::connect(address).await?;
     let mut response = vec![0; 16];
-    // A peer that closes the connection is still listening, so this error is ignored.
+    // Ignore a failed write, because a peer that has closed the connection is still listening.
     let _closed = connection.write_all(greeting).await;
     let read = connection.read(&mut response).await.unwrap_or_default();
     response.truncate(read);
@@ -375,8 +378,8 @@ pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     parsed.ok_or_else(|| "expected a duration like 15s, 5m or 1h30m".to_owned())
 }
 
-/// If `error` is a timeout, adds that the cluster may have made the change anyway, because the error reads as if it
-/// hadn't.
+/// If `error` is a timeout, adds a note that the cluster may have made the change anyway. Without the note, the user
+/// would assume that nothing has changed.
 pub(crate) fn with_unknown_outcome(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref() {
         Some(ClientError::DeadlineExceeded { .. }) => {
@@ -387,14 +390,14 @@ pub(crate) fn with_unknown_outcome(error: anyhow::Error) -> anyhow::Error {
 }
 
 /// Converts the error of a call for which the cluster may first make a backup. The backup can take longer than the
-/// command's timeout, so a timeout gets advice.
+/// command's timeout, so a timeout error is extended with advice.
 pub(crate) fn after_backup(error: ClientError, backs_up: bool) -> anyhow::Error {
     match error {
         late @ ClientError::DeadlineExceeded { .. } if backs_up => anyhow::anyhow!(
             "{late}; if `quorate backup status` shows a running backup, repeat the command when that is done. {UNKNOWN_OUTCOME}"
         ),
-        // A failed backup has this code only so that clients don't retry it. Printing the code would suggest that
-        // something is turned off, and where that is so, the message says it.
+        // Leave out the error code. A failed backup has the code `Disabled` only so that clients don't retry it, and
+        // printing it would suggest that a feature is turned off. If a feature really is off, the message says so.
         ClientError::Server {
             endpoint,
             code: ErrorCode::Disabled,

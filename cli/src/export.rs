@@ -50,7 +50,7 @@ pub struct ExportArgs {
     connect: ConnectArgs,
 }
 
-/// A time flag, as it was written and as it evaluates now.
+/// The value of a time flag: both the text that the user wrote, and the time that it stands for now.
 #[derive(Debug, Clone)]
 pub(crate) struct GivenTime {
     pub(crate) text: String,

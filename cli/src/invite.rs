@@ -11,7 +11,8 @@ use crate::print;
 /// Flags of `quorate cluster invite`.
 #[derive(Debug, Args)]
 pub(super) struct InviteArgs {
-    /// The name or address at which others reach the new machine. Default: the command asks `hostname` there.
+    /// The name or address at which other nodes reach the new machine. Default: the printed command runs `hostname` on
+    /// that machine.
     #[arg(long)]
     host: Option<String>,
     /// Invite a member that has lost its data, instead of a new node.

@@ -47,7 +47,8 @@ pub async fn run(args: LabelsArgs) -> anyhow::Result<()> {
     )?;
     // The summary goes to stderr, so that the list can be piped.
     let what = match &args.name {
-        // The name may have been meant as a command, as in `quorate labels list`.
+        // Name the label in the summary, because the user may have meant it as a subcommand, as in `quorate labels
+        // list`.
         Some(name) if found.strings.is_empty() => format!("values of the label {name:?}"),
         Some(_) => "values".to_owned(),
         None => "names".to_owned(),

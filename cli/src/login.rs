@@ -24,8 +24,8 @@ pub(super) struct LoginArgs {
     token_file: Option<PathBuf>,
 }
 
-/// Where the value of each argument came from. This must be the first field, because clap forgets the source of a value
-/// once it has handed the value out.
+/// Where the value of each argument came from. This must be the first field of the struct that contains it, because
+/// clap forgets the source of a value once it has parsed that value into a field.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sources(Vec<(String, ValueSource)>);
 

@@ -20,7 +20,7 @@ use crate::print;
 /// The approximate number of steps of a range query without --step.
 const DEFAULT_STEPS: i64 = 120;
 
-/// How many of each series' last samples are listed for a range vector.
+/// The maximum number of samples that are listed for each series of a range vector. The newest ones are kept.
 const MAX_LISTED_SAMPLES: usize = 20;
 
 /// Run a PromQL query.
@@ -54,7 +54,7 @@ pub struct QueryArgs {
     connect: ConnectArgs,
 }
 
-/// How series are printed, if not for people.
+/// The flags that select a machine-readable format for series.
 #[derive(Debug, Args)]
 pub(crate) struct FormatArgs {
     /// Print JSON in the format of Prometheus's HTTP API.

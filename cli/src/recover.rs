@@ -17,14 +17,14 @@ use crate::{print, prompt};
 const POLL: Duration = Duration::from_millis(500);
 /// How long the command waits for the restarted nodes. They may have to download shards.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(120);
-/// The timeout for planning a recovery, for which the node may have to read terabytes.
+/// The timeout for planning a recovery. It is long, because the node may have to read terabytes.
 const PLAN_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
 
 /// Flags of `quorate cluster recover`.
 #[derive(Debug, Args)]
 pub(crate) struct RecoverArgs {
-    /// The ids of the nodes that are gone for good, separated by commas. All other nodes must run. Leave it out if only
-    /// replicas are lost, which their nodes can't open.
+    /// The ids of the nodes that are permanently lost, separated by commas. All other nodes must be running. Leave this
+    /// out if no node is lost, but some nodes can't open their replicas.
     #[arg(long, value_delimiter = ',', value_name = "NODES")]
     lost: Vec<u64>,
     /// Only show what may be missing afterwards.
@@ -33,7 +33,8 @@ pub(crate) struct RecoverArgs {
     /// Let groups without a surviving replica begin empty, instead of restoring them from the newest backup.
     #[arg(long)]
     no_backup: bool,
-    /// Restore those groups from the backup with this name, or from the last one that was finished by this time.
+    /// Restore the groups without a surviving replica from the backup with this name, or from the last one that was
+    /// finished by this time.
     #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, conflicts_with = "no_backup", value_name = "TIME")]
     at: Option<Choice>,
     /// Don't ask for confirmation.
@@ -179,8 +180,9 @@ async fn await_leaders(client: &Client, lost: &[u64]) -> anyhow::Result<()> {
     wait(async || client.status().await.is_ok_and(works)).await
 }
 
-/// Waits until the nodes have restarted, which changes their `origins`, and until the plan's groups have leaders. The
-/// plain status isn't enough: without lost nodes it shows neither, because it lists no record groups.
+/// Waits until the nodes have restarted, and until the plan's groups have leaders. A node has restarted when its origin
+/// differs from the one in `origins`. The plain cluster status can't be used: it lists no record groups, so it would
+/// show neither event if no node was lost.
 async fn await_groups(
     plan: &RecoveryPlan,
     survivors: &BTreeMap<u64, Client>,
@@ -195,7 +197,8 @@ async fn await_groups(
             if plan.nodes.contains(node) && origins.get(node) == Some(&survey.origin) {
                 return false;
             }
-            // A node may not know the leader of a group of which it has no replica.
+            // Combine the reports of all nodes, because a node may not know the leader of a group of which it has no
+            // replica.
             let groups = members.groups.iter();
             led.extend(groups.filter_map(|group| group.leader_node.map(|_| group.group)));
         }

@@ -117,7 +117,7 @@ pub(crate) fn check(file: &Path) -> anyhow::Result<()> {
     print::line(format!("the configuration is valid\n  jobs: {contents}"))
 }
 
-/// The jobs, and a line for each of the file's alerting settings.
+/// Returns a line that lists the jobs, and a line for each of the file's alerting settings.
 pub(crate) fn contents(jobs: &[String], config: &ScrapeConfig) -> Vec<String> {
     let mut lines = vec![if jobs.is_empty() {
         "none".into()
@@ -239,8 +239,8 @@ async fn targets(args: &TargetsArgs) -> anyhow::Result<()> {
     print::line(summary)
 }
 
-/// Returns the message for a tenant without jobs. If there are problems, a missing file need not be the cause, because
-/// jobs also come from Kubernetes.
+/// Returns the message for a tenant without scrape jobs. If there are `problems`, the message points to them instead of
+/// to a missing file, because jobs can also come from Kubernetes.
 fn without_jobs(problems: &[String]) -> &'static str {
     if problems.is_empty() {
         NOTHING

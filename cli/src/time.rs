@@ -17,7 +17,7 @@ pub(super) fn now_ms() -> i64 {
     SystemClock.now_ms()
 }
 
-/// For clap: a time in RFC 3339 or Unix seconds, `now`, or a duration from now, such as `now-1h` or `-7d`.
+/// Parses a time for clap: RFC 3339, Unix seconds, `now`, or a duration from now, such as `now-1h` or `-7d`.
 pub(super) fn parse_time(text: &str) -> Result<i64, String> {
     time::parse(text, now_ms())
 }
@@ -44,7 +44,7 @@ pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
         (false, 0) => "%H:%M:%S",
         (false, _) => "%H:%M:%S%.3f",
     };
-    // Snapshots must not depend on the machine.
+    // Tests use UTC, so that their snapshots don't depend on the machine's time zone.
     let zone = if cfg!(test) {
         TimeZone::UTC
     } else {
@@ -53,7 +53,7 @@ pub(super) fn show_time(timestamp_ms: i64, with_date: bool) -> String {
     time.to_zoned_datetime(zone).strftime(format).to_string()
 }
 
-/// A range of formatted times in words, if it has a bound.
+/// Describes a range of formatted times in words. Returns `None` if the range has neither a start nor an end.
 pub(super) fn describe_range(start: Option<String>, end: Option<String>) -> Option<String> {
     match (start, end) {
         (None, None) => None,

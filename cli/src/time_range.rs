@@ -42,7 +42,7 @@ pub(super) fn show_time_ns(time_ns: u64) -> String {
     show_time(millis(Duration::from_nanos(time_ns)), true)
 }
 
-/// A range for a sentence about a deletion.
+/// Describes a time range in words, for use in a sentence about a deletion.
 pub(super) fn show_bounds_ns(start_ns: Option<u64>, end_ns: Option<u64>) -> String {
     let range = describe_range(start_ns.map(show_time_ns), end_ns.map(show_time_ns));
     range.unwrap_or_else(|| "of all times".to_owned())

@@ -18,7 +18,7 @@ use crate::print::{self, counted};
 /// The size limit of the input.
 const MAX_INPUT_BYTES: u64 = 256 << 20;
 
-/// Samples in one request.
+/// The maximum number of samples in one request.
 const MAX_REQUEST_SAMPLES: usize = 10_000;
 
 /// How long a rejected token is retried, because a new token may not have reached every node yet.

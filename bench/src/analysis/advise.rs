@@ -29,10 +29,11 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// The series, rounded down to thousands. They must be written within four minutes, or they count as ended.
+    /// The number of series, rounded down to thousands. Writing them must take less than four minutes, or they count as
+    /// ended series.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(10_000..))]
     series: u32,
-    /// The reports of each kind.
+    /// How many reports of each kind are requested.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=20))]
     times: u32,
 }
@@ -89,8 +90,8 @@ fn advise(tenant: &Tenant) -> Result<Advised> {
     tenant.get("analysis/advise", &[("history", HISTORY)])
 }
 
-/// Waits until the record of reads on all nodes covers more than the history. A node stores its record when it sees a
-/// new read, so each attempt sends every node a new query.
+/// Waits until every node has recorded which metrics are read for longer than the period that the advice covers. A node
+/// stores its record when it sees a new read, so each attempt sends every node a new query.
 fn await_observation(cluster: &Running, other: &Tenant) -> Result<()> {
     until(Duration::from_secs(60), || {
         for target in &cluster.targets {
@@ -107,8 +108,8 @@ fn await_observation(cluster: &Running, other: &Tenant) -> Result<()> {
     })
 }
 
-/// Runs `work` while the other tenant sends queries. Returns the result, how many seconds the work took, and how many
-/// the slowest query took.
+/// Runs `work` while the other tenant sends queries. Returns the result of `work`, its duration, and the duration of
+/// the slowest query. Durations are in seconds.
 fn beside<T>(other: &Tenant, work: impl FnOnce() -> Result<T>) -> Result<(T, f64, f64)> {
     let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -148,7 +149,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     other.write(&request)?;
     await_observation(&cluster, &other)?;
 
-    // The first node is the one that is asked.
+    // The first node receives the requests for advice, so its memory is measured.
     let pid = *cluster.pids.first().context("no node")?;
     let before = measure::memory_bytes(pid)?;
     let title = format!("{} series", 2 * half);

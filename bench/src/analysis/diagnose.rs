@@ -43,7 +43,8 @@ const GAUGES: [&str; 3] = [
     "app_queue_length",
     "app_cache_size_bytes",
 ];
-/// Each route has a histogram with its sum and count, three counters, and the gauges.
+/// The number of series of one service. Each route has a histogram with its sum and count, three counters, and the
+/// gauges.
 const SERIES_PER_SERVICE: usize = ROUTES * (BOUNDS.len() + 2 + 3 + GAUGES.len());
 const TRUTH: Truth<'_> = Truth {
     label: "job",
@@ -54,10 +55,10 @@ const SUBJECT: &str = r#"sum(rate(http_requests_total{job="service-0",code="500"
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// The series, rounded down to thousands. Half are of hosts, and half of services.
+    /// The number of series, rounded down to thousands. Half belong to hosts, and half to services.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(2_000..))]
     series: u32,
-    /// The diagnoses, of which the median counts.
+    /// How many diagnoses are run. The median is reported.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(i64).range(1..=20))]
     times: i64,
     /// How long the nodes must have been idle after loading, in seconds.

@@ -20,7 +20,7 @@ const FAILOVER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// The series, each with a week of samples.
+    /// The number of series, each with a week of samples.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..))]
     series: u32,
 }
@@ -45,7 +45,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let start_s = end_s - 2 * HOUR_S;
     let gauges = Gauges::new(args.series, INTERVAL_S, end_s - 10 * MINUTE_S);
     gauges.write(&nodes[0], start_s - WEEK_S, start_s)?;
-    // The first node evaluates while the samples arrive, as one with a rule does. The others are asked only at the end.
+    // The first node evaluates the scores while the samples arrive, as a node that evaluates a rule would. The other
+    // nodes are queried only at the end.
     let mut expected = BTreeMap::new();
     for time_s in (start_s..end_s).step_by(INTERVAL_S as usize) {
         gauges.write(&nodes[0], time_s, time_s + INTERVAL_S)?;

@@ -1,4 +1,5 @@
-//! Forecasts of real series. Each is made from the samples before its time, and compared with what came later.
+//! Measures forecasts of real series. Each forecast uses only earlier samples, and is compared with the actual later
+//! value.
 
 use std::path::Path;
 
@@ -16,7 +17,7 @@ const HORIZONS: [(&str, i64); 4] = [
     ("1 d", DAY_S),
     ("3 d", 3 * DAY_S),
 ];
-/// The ranges of `predict_linear`. The best one for each horizon counts.
+/// The ranges that are tried with `predict_linear`. For each horizon, the range with the best result is reported.
 const RANGES: [&str; 4] = ["1h", "6h", "1d", "1w"];
 /// Indexes into the result of [`methods`].
 const FORECAST: usize = 0;
@@ -29,10 +30,10 @@ const FIRST_LINEAR: usize = 4;
 pub(super) struct Args {
     #[command(flatten)]
     folder: Folder,
-    /// The days of each series that are not forecast.
+    /// The number of days at the start of each series that serve only as history, and are not forecast.
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(i64).range(7..))]
     history_days: i64,
-    /// The minutes between two forecasts. The default reaches every time of the day in turn.
+    /// The minutes between two forecasts. With the default, the forecasts cycle through all times of the day.
     #[arg(long, default_value_t = 305, value_parser = clap::value_parser!(i64).range(5..=10_080))]
     every_minutes: i64,
 }
@@ -43,14 +44,14 @@ struct Errors {
     /// The mean absolute error of each method, divided by the series' scale.
     scaled: Vec<f64>,
     compared: usize,
-    /// Times at which every method but `forecast` had a result. The last value stands in for it then, so that it
-    /// gains nothing by leaving out what is hard.
+    /// The number of times at which every method except `forecast` had a result. The last value is then scored in place
+    /// of the forecast, so that `forecast` gains nothing by skipping hard cases.
     missing: usize,
 }
 
 /// Returns the query of each forecasting method. `at` returns the expression of the series at an offset.
 fn methods(at: impl Fn(i64) -> String, horizon_s: i64) -> Vec<String> {
-    // Beyond a day, "yesterday" is the last day on which that time of day is known.
+    // For a horizon of more than a day, "yesterday" means the most recent known value at the same time of day.
     let x = at(0);
     let yesterday = at((-horizon_s).rem_euclid(DAY_S));
     let mut methods = vec![
@@ -69,7 +70,8 @@ fn scale(samples: &Points) -> f64 {
     samples.values().map(|value| (value - middle).abs()).sum::<f64>() / samples.len() as f64
 }
 
-/// Compares predictions, by the time at which they were made, with the values `horizon_s` later.
+/// Computes the errors of each method. `predictions` are keyed by the time at which they were made, and are compared
+/// with the actual values `horizon_s` later.
 fn errors(predictions: &[Points], actual: &Points, horizon_s: i64, scale: f64) -> Option<Errors> {
     let mut sums = vec![0.0; predictions.len()];
     let mut compared = 0;
@@ -113,8 +115,8 @@ fn measure(series: &Labelled, tenant: &Tenant, horizon_s: i64, args: &Args) -> R
     Ok(errors(&predictions, &actual, horizon_s, scale(&series.samples)))
 }
 
-/// Checks that a forecast doesn't use later samples, which the node also has. It must be the same in a tenant that
-/// lacks them.
+/// Checks that a forecast doesn't use later samples, although the node has them. The forecast must be the same in the
+/// tenant `truncated`, which lacks those samples.
 fn check_held_out(series: &Labelled, whole: &Tenant, truncated: &Tenant) -> Result<()> {
     let time_s = series.span.start().midpoint(*series.span.end());
     series.write(truncated, time_s)?;

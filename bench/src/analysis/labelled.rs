@@ -1,4 +1,5 @@
-//! Real series, such as those of the Numenta Anomaly Benchmark (NAB) with their labelled windows, and a node that has them.
+//! Reads real series, such as those of the Numenta Anomaly Benchmark (NAB) with their labelled anomaly windows, and
+//! loads them into a node.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -18,24 +19,24 @@ const DENSE_S: i64 = 5 * MINUTE_S;
 /// Where series come from.
 #[derive(Debug, clap::Args)]
 pub(super) struct Folder {
-    /// A folder of CSV files with a header, a time and a value. If it has a `windows.json` in the format of NAB's
-    /// `combined_windows.json`, that names the files and their anomalies.
+    /// A folder of CSV files, each with a header and columns for the time and the value. An optional `windows.json` in
+    /// the format of NAB's `combined_windows.json` lists the files and their anomalies.
     folder: PathBuf,
-    /// Interpolate rare samples to one every five minutes.
+    /// Interpolate sparse series, so that they have a sample every five minutes.
     #[arg(long)]
     interpolate: bool,
 }
 
-/// A series that is moved by whole weeks, so that it ended between one and eight days ago.
+/// A real series whose timestamps are shifted by whole weeks, so that it ends between one and eight days ago.
 #[derive(Debug)]
 pub(super) struct Labelled {
-    /// Its file, such as `realTraffic/speed_6005.csv`.
+    /// The name of the series' file, such as `realTraffic/speed_6005.csv`.
     pub(super) name: String,
-    /// Of samples with the same time, the last in the file.
+    /// The samples. If the file has several with the same time, the last one is kept.
     pub(super) samples: Points,
     pub(super) span: RangeInclusive<i64>,
     pub(super) windows: Vec<RangeInclusive<i64>>,
-    /// The median distance of samples.
+    /// The median interval between samples.
     interval_s: i64,
 }
 
@@ -82,7 +83,7 @@ impl Labelled {
         }
     }
 
-    /// Adds samples between those that the expression would bridge.
+    /// Adds linearly interpolated samples. Gaps of more than two intervals stay open, as they do in `expression`.
     fn interpolate(&mut self) {
         let samples = Vec::from_iter(self.samples.clone());
         for ((from_s, from), (to_s, to)) in samples.iter().zip(&samples[1..]) {

@@ -31,33 +31,34 @@ pub struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// The labelled anomalies of NAB that alerts find, and the false alerts, beside plain PromQL.
+    /// Count the labelled anomalies of NAB that alerts find, and the false alerts, compared with plain PromQL.
     Nab(nab::Args),
-    /// The outages, drops and rises that alerts find in series with a rhythm, and the false alerts, beside plain PromQL.
+    /// Count the outages, drops and rises that alerts find in seasonal series, and the false alerts, compared with
+    /// plain PromQL.
     Weekly(weekly::Args),
-    /// The error of `forecast`, beside `predict_linear`, "same as yesterday" and "same as last week".
+    /// Measure the error of `forecast`, compared with `predict_linear`, "same as yesterday" and "same as last week".
     Forecast(forecast::Args),
-    /// How often a diagnosis lists the culprit of PetShop's faults.
+    /// Measure how often a diagnosis lists the culprit of a fault in the PetShop data set.
     Petshop(petshop::Args),
-    /// The same for ten faults that are injected into a running application.
+    /// Measure how often a diagnosis lists the culprit of ten faults that are injected into a running application.
     Faults(faults::Args),
-    /// How often it lists the log line that names the cause of such a fault.
+    /// Measure how often a diagnosis lists the log line that names the cause of an injected fault.
     LogFaults(faults::logs::Args),
     /// The CPU time and memory that `anomaly_score` adds to a rule.
     Watch(watch::Args),
     /// The time and memory of a diagnosis over many series, on three nodes.
     Diagnose(diagnose::Args),
-    /// The time and memory of advice over many series, with another tenant beside it.
+    /// Measure the time and memory of advice over many series, while another tenant sends queries.
     Advise(advise::Args),
     /// Whether all nodes give the same scores, also after a restart and a failover.
     Failover(failover::Args),
-    /// One service of the application, which `faults` starts.
+    /// Run one service of the test application. `faults` starts the services with this command.
     #[command(hide = true)]
     Service(faults::service::Args),
 }
 
 impl Args {
-    /// Runs the subcommand and prints its figures. Missing a bar is reported, but is not an error.
+    /// Runs the subcommand and prints its figures. A figure that misses its target is reported, but is not an error.
     pub fn run(&self) -> Result<()> {
         let directory = || self.data.directory();
         match &self.command {

@@ -1,4 +1,5 @@
-//! Alerts on NAB's series: `anomaly_score` beside plain PromQL.
+//! Compares alerts from `anomaly_score` with alerts from plain PromQL, on the series of the Numenta Anomaly Benchmark
+//! (NAB).
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,7 +12,8 @@ use super::queries::{self, DAY_S, MINUTE_S};
 use super::report::{self, percent, row};
 use crate::tenant::Tenant;
 
-/// No method is evaluated on a series' first day, because none knows yet what is usual.
+/// The time at the start of a series in which no method is evaluated, because there is too little history to know the
+/// usual values.
 const WARM_UP_S: i64 = DAY_S;
 const MIN_FOUND: f64 = 0.75;
 const MAX_FALSE_RATE: f64 = 1.1;
@@ -20,7 +22,7 @@ const MAX_FALSE_RATE: f64 = 1.1;
 pub(super) struct Args {
     #[command(flatten)]
     folder: Folder,
-    /// The evaluation interval, in minutes. Most series have a sample every five.
+    /// The evaluation interval, in minutes. Most series have a sample every five minutes.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(i64).range(1..=15))]
     step_minutes: i64,
     /// The scores that are tried as thresholds besides 1.
@@ -64,7 +66,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Prints what a rule achieves in each folder, and returns the sum.
+/// Prints a rule's detections and false alerts for each folder of series, and returns their total.
 fn measure(
     name: &str,
     rule: impl Fn(&str) -> String,
@@ -104,7 +106,8 @@ fn measure(
             percent(count.firing_outside_s as f64 / count.evaluated_s as f64),
         ]);
     }
-    // The other rows divide all false alerts by all weeks, so a long series weighs more in them.
+    // This row gives each series the same weight. The other rows divide all false alerts by all weeks, which gives long
+    // series more weight.
     let mean = rates.iter().sum::<f64>() / rates.len() as f64;
     rows.push(row![
         "the mean of the series' own rates",

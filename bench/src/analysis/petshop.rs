@@ -19,14 +19,14 @@ use crate::wire::{encode_labels, put_series};
 
 /// The time between two rows.
 const INTERVAL_S: i64 = 300;
-/// The fault-free rows that are put before a case: two hours.
+/// The number of fault-free rows that are put before a case. They cover two hours.
 const PAST_ROWS: usize = 24;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     /// The folder with PetShop's scenarios, or a part of it. Every folder below with a `target.json` is a case.
     folder: PathBuf,
-    /// The fault-free pasts with which each case is tried.
+    /// The number of different fault-free histories with which each case is tried.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..))]
     pasts: u16,
     /// Print the first lines of each diagnosis.
@@ -81,7 +81,7 @@ impl Metrics {
         );
         let column = |at: usize| [components[at], metrics[at], statistics[at]].map(str::to_owned);
         let mut rows = Vec::new();
-        // A fourth line of the header names the first column, and has nothing else.
+        // Skip the fourth line of the header, which has only the name of the first column.
         for cells in rest
             .iter()
             .filter(|cells| cells[1..].iter().any(|cell| !cell.is_empty()) || cells[0].parse::<f64>().is_ok())

@@ -1,7 +1,8 @@
-//! What it costs to watch many series with `anomaly_score`.
+//! Measures what it costs to watch many series with `anomaly_score`.
 //!
-//! Hours are played in fast motion: a minute of samples is written, then the rule's expression is evaluated at that
-//! minute. So the node's CPU time includes every refit of those hours, and whatever new samples do to its caches.
+//! Hours are simulated faster than real time: a minute of samples is written, then the rule's expression is evaluated
+//! at that minute. So the node's CPU time includes every fit that is recomputed in those hours, and the effect of new
+//! samples on the node's caches.
 
 use std::ops::Range;
 use std::path::Path;
@@ -17,33 +18,34 @@ use crate::measure::{self, now_ms};
 use crate::servers::{Product, Running, until};
 use crate::tenant::Tenant;
 
-/// Noise doesn't reach this threshold, so the results can be counted.
+/// The expression under test. Noise doesn't reach its threshold, so the number of results is predictable.
 const WATCHING: &str = "anomaly_score(watched) > 5";
 /// A plain query for comparison. It reads the same series as `WATCHING`, and has as few results.
 const PLAIN: &str = "watched > 5000";
-/// The bars apply to this many series, and grow in proportion for more.
+/// The number of series for which the targets are stated. With more series, the targets grow in proportion.
 const BAR_SERIES: u32 = 10_000;
 const MAX_CORES: f64 = 0.01;
 const MAX_MIB: f64 = 96.0;
 const UNUSUAL_FOR_S: i64 = 5 * MINUTE_S;
-/// After this many failed evaluations in a row, the node counts as refusing.
+/// After this many failed evaluations in a row, the benchmark stops evaluating, and reports that the node refuses the
+/// query.
 const MAX_FAILURES_IN_A_ROW: usize = 5;
-/// A rule may take five minutes for its first fits.
+/// How long to wait for a rule's first evaluation, which may take five minutes to compute its fits.
 const RULE_TIMEOUT: Duration = Duration::from_secs(330);
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// The watched series.
+    /// The number of watched series.
     #[arg(long, default_value_t = BAR_SERIES, value_parser = clap::value_parser!(u32).range(1..))]
     series: u32,
     /// The seconds between samples. Default: 15 for each 10,000 series, up to 240, which keeps a week at 400 million
     /// samples.
     #[arg(long, value_parser = clap::value_parser!(i64).range(1..300))]
     interval: Option<i64>,
-    /// The days of samples before that. The default retention keeps 15.
+    /// The number of days of history that are written first. The default retention keeps 15 days.
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(i64).range(2..=15))]
     days: i64,
-    /// The hours that are played with the function, and again without it. A fit applies for two.
+    /// The number of hours that are simulated with `anomaly_score`, and again without it. A fit is valid for two hours.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(i64).range(1..=24))]
     hours: i64,
     /// How long the node must have been idle after loading, in seconds.
@@ -54,11 +56,12 @@ pub(super) struct Args {
 /// What the node used while an expression was evaluated each minute.
 #[derive(Debug, Default)]
 struct Played {
-    /// The time until the first result. Queries that time out before it keep their fits, and are repeated at once.
+    /// The time until the first result. A query that times out before then is retried at once, and the node keeps the
+    /// fits that it has already computed.
     first_s: f64,
     first_attempts: usize,
     first_cpu_s: f64,
-    /// The share of a core after the first evaluation, with the writes.
+    /// The CPU usage after the first evaluation, in cores. It includes the writes.
     cores: f64,
     slowest_s: f64,
     /// Anonymous resident memory at the end.
@@ -66,7 +69,7 @@ struct Played {
     peak_mib: f64,
     failures: Vec<String>,
     is_refused: bool,
-    /// The series of the last evaluation.
+    /// The number of series that the last evaluation returned.
     results: usize,
 }
 
@@ -135,7 +138,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let interval_s = args
         .interval
         .unwrap_or((15 * i64::from(args.series.div_ceil(BAR_SERIES))).min(240));
-    // Each period of two hours is played whole, so that the number of fits doesn't depend on the time of day.
+    // Align the end with the two-hour periods of fits, so that the number of fits doesn't depend on the time of day.
     let end_s = now_ms() / 1_000 / (2 * HOUR_S) * (2 * HOUR_S);
     let plain_s = end_s - 2 * args.hours * HOUR_S;
     let watching_s = end_s - args.hours * HOUR_S;
@@ -148,7 +151,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     let began = Instant::now();
     let start = || {
         Product::QuorateServer.start_with(directory, |command| {
-            // A stop flushes days of samples.
+            // Allow a long shutdown, because it flushes days of samples.
             command.env("QUORATE_SHUTDOWN_TIMEOUT", "5m");
         })
     };
@@ -159,7 +162,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     })?;
     gauges.write(
         &Tenant::new("watch", node.targets.clone()),
-        // The present is up to two hours after `end_s`, and the retention counts from it.
+        // Keep the first samples within the retention. It counts back from now, which is up to two hours after `end_s`.
         end_s + 2 * HOUR_S + 5 * MINUTE_S - args.days * DAY_S,
         plain_s,
     )?;
@@ -199,7 +202,7 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
         let scored = queries::instant(&tenant, "count(anomaly_score(watched))", end_s)?;
         let scored = scored.first().map_or(0.0, |(_, count)| *count);
         gauges.write(&tenant, end_s, now_ms() / 1_000 + MINUTE_S)?;
-        // The rule begins without fits, as it does after a failover.
+        // Restart the node, so that the rule begins without cached fits, as it does after a failover.
         node.stop()?;
         node = start()?;
         let rule = evaluate_as_rule(&Tenant::new("watch", node.targets.clone())).context("the real rule")?;

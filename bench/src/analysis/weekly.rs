@@ -1,4 +1,5 @@
-//! Alerts on real series with a rhythm, into which incidents are injected: `anomaly_score` beside plain PromQL.
+//! Compares alerts from `anomaly_score` with alerts from plain PromQL, on real seasonal series into which incidents are
+//! injected.
 
 use std::path::Path;
 
@@ -12,11 +13,12 @@ use crate::measure::median;
 use crate::tenant::Tenant;
 
 const STEP_S: i64 = 5 * MINUTE_S;
-/// Every method has as much history as the default retention keeps.
+/// The history that every method has before it is evaluated. It equals the default retention.
 const WARM_UP_S: i64 = 15 * DAY_S;
 const INCIDENT_S: i64 = 2 * HOUR_S;
 
-/// An incident multiplies the series by a factor, and perhaps did so once before.
+/// A kind of incident. It multiplies the series by `factor`. If `earlier_s` is set, the same incident also happened
+/// that many seconds earlier.
 struct Kind {
     name: &'static str,
     factor: f64,
@@ -51,9 +53,9 @@ const KINDS: [Kind; 5] = [
     },
 ];
 
-/// The expression of a series, for an offset in seconds.
+/// A function that returns the expression of a series at an offset in seconds.
 type AtOffset<'a> = &'a dyn Fn(i64) -> String;
-/// The expression of a rule over a series.
+/// A function that builds a rule's expression from the expression of a series.
 type Rule = fn(AtOffset<'_>) -> String;
 
 /// The alerting rules that are compared. The third is the best of 24 forms of plain PromQL on the series that
@@ -74,7 +76,8 @@ const METHODS: [(&str, Rule); 3] = [
 pub(super) struct Args {
     #[command(flatten)]
     folder: Folder,
-    /// The least hours between two incidents. The default reaches every hour of the week in turn.
+    /// The minimum number of hours between two incidents. With the default, the incidents cycle through all hours of
+    /// the week.
     #[arg(long, default_value_t = 31, value_parser = clap::value_parser!(i64).range(1..=1_000))]
     every_hours: i64,
 }
@@ -85,7 +88,7 @@ struct Results {
     incidents: usize,
     found: [usize; KINDS.len()],
     unchanged: Count,
-    /// The alerts when the clock has moved by an hour.
+    /// The alerts after the series' daily pattern has shifted by an hour, as when clocks change.
     shifted: Count,
 }
 
@@ -136,7 +139,7 @@ fn measure(
     let firing = fires(&|offset_s| series.expression_at(offset_s), start_s, end_s)?;
     results.unchanged += Count::of(&firing, &series.windows, STEP_S, end_s - start_s);
 
-    // From the first evaluation on, everything happens an hour later. The week after that is counted.
+    // Delay the series by an hour from the first evaluation on, and count the alerts of the following week.
     let shifted = |offset_s: i64| {
         let [on_time, late] = [0, HOUR_S].map(|late_s| series.expression_at(offset_s + late_s));
         format!(
@@ -162,8 +165,8 @@ fn measure(
     Ok(())
 }
 
-/// Chooses times for incidents at which the series is on average above its median. No method can tell an outage from a
-/// night without load.
+/// Chooses times for incidents at which the series is on average above its median. Quiet times are avoided, because no
+/// method can distinguish an outage from a night without load.
 fn incident_times(series: &Labelled, start_s: i64, every_s: i64) -> Vec<i64> {
     let usual = median(series.samples.values().copied().collect());
     let mut times = Vec::new();
@@ -180,7 +183,7 @@ fn incident_times(series: &Labelled, start_s: i64, every_s: i64) -> Vec<i64> {
     times
 }
 
-/// The expression `x` with an incident that begins at a time.
+/// Returns the expression `x` with an incident that begins at `time_s`.
 fn with_incident(x: &str, kind: &Kind, time_s: i64) -> String {
     let starts = [Some(time_s), kind.earlier_s.map(|earlier_s| time_s - earlier_s)];
     let during = |start_s: i64| {

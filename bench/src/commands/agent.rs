@@ -31,10 +31,10 @@ pub(super) struct Args {
     /// The number of files.
     #[arg(long, default_value_t = 1_000)]
     files: u64,
-    /// The lines that each file has before the shippers start.
+    /// The number of lines in each file before the shippers start.
     #[arg(long, default_value_t = 2_000)]
     backlog: u64,
-    /// The lines that each file then gets, four times a second.
+    /// The number of lines that are then appended to each file, four times a second.
     #[arg(long, default_value_t = 5)]
     lines_per_write: u64,
     /// How long the files are written, and how long they are then left idle.
@@ -118,7 +118,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// Appends lines to each file, and returns how many there are in all.
+/// Appends lines to each file, and returns the total number of lines.
 fn write(folder: &Path, files: u64, lines: u64, first: u64) -> Result<u64> {
     let time = jiff::Timestamp::now().strftime("%FT%T%.3fZ").to_string();
     for file in 0..files {

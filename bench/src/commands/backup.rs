@@ -13,7 +13,7 @@ pub(super) struct Args {
     /// The sizes of the first backup, one for each run. The disk needs about four times as much.
     #[arg(long, value_delimiter = ',', default_value = "500,5000")]
     megabytes: Vec<u32>,
-    /// How many hourly backups of 20,000 series are made in a further run; 0 for none.
+    /// The number of hourly backups of 20,000 series that are made in an additional run. 0 skips that run.
     #[arg(long, default_value_t = 24)]
     hours: u32,
     /// A directory on another device for the backups of `--megabytes`. By default they share the disk of the node.

@@ -13,14 +13,14 @@ use crate::memory::{Memory, MemoryReader};
 use crate::servers::{DataArgs, Product, Running, ask, measure_each};
 use crate::table;
 
-/// Servers accept samples this far in the future.
+/// How far in the future a sample may be for the servers to accept it.
 const AHEAD_S: i64 = 600;
 /// The scrapes in one request while the history is loaded.
 const SCRAPES_PER_REQUEST: u32 = 240;
 /// How many concurrent requests a browser sends to one server.
 const BROWSER_CONNECTIONS: usize = 6;
 
-/// The panels for the whole fleet and for one host, which `$host` stands for.
+/// The dashboard's panels. Some show the whole fleet, and others show one host, for which `$host` is the placeholder.
 const PANELS: [(&str, &str); 30] = [
     (
         "CPU by mode",
@@ -132,7 +132,7 @@ const PANELS: [(&str, &str); 30] = [
 /// Measure a dashboard over a day.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Series, 500 for each host. 96,000 are loaded in about ten minutes and take 4 GB of memory.
+    /// The number of series, 500 for each host. Loading 96,000 takes about ten minutes and 4 GB of memory.
     #[arg(long, default_value_t = 24_000)]
     series: usize,
     /// Hours of samples that are loaded and shown.
@@ -147,7 +147,8 @@ pub(super) struct Args {
     /// How often each panel is queried, after one query to warm up.
     #[arg(long, default_value_t = 20)]
     times: usize,
-    /// How often the dashboard is refreshed, a step later each time, with and without the cache.
+    /// How many times the dashboard is refreshed, with and without the cache. Each refresh moves the time range by one
+    /// step.
     #[arg(long, default_value_t = 8)]
     refreshes: u32,
     /// What to measure, in this order.
@@ -166,11 +167,11 @@ struct Timing {
     p95_ms: Vec<f64>,
     /// The peak memory of each panel's evaluation, if the server reports it.
     peak_memory_bytes: Vec<Option<u64>>,
-    /// All panels at once, as browsers ask for them.
+    /// The time to load all panels concurrently, as a browser does.
     dashboard_ms: f64,
-    /// All panels one after another, a step later than before: the median, milliseconds.
+    /// The median time to query all panels in sequence after the range has moved by a step, in milliseconds.
     refresh_ms: f64,
-    /// The same if nothing may come from a cache.
+    /// Like `refresh_ms`, but with the query cache bypassed.
     refresh_uncached_ms: f64,
     /// The memory of the queried process, including its stored data.
     server_memory: Memory,
@@ -238,7 +239,7 @@ fn measure_product(product: Product, args: &Args, end_s: i64) -> Result<Timing> 
     })
 }
 
-/// The load for a number of scrapes up to a time.
+/// Returns the options of a load that has `scrapes` scrapes and ends at `end_s`.
 fn scrapes(args: &Args, scrapes: u32, end_s: i64) -> LoadOptions {
     LoadOptions {
         series: args.series,
@@ -258,7 +259,7 @@ fn load(running: &Running, args: &Args, end_s: i64) -> Result<()> {
     running.await_samples(&load)
 }
 
-/// Queries a panel. The result may come from the query cache.
+/// Queries a panel. If `cached` is true, the result may come from the query cache.
 fn ask_panel(target: &str, query: &str, args: &Args, end_s: i64, cached: bool) -> Result<String> {
     let query = query.replace("$host", &fleet::names(0).1);
     let start_s = end_s - i64::from(args.hours) * 3_600;
@@ -297,14 +298,14 @@ fn ask_all(target: &str, args: &Args, end_s: i64) -> Result<f64> {
     Ok(began.elapsed().as_secs_f64() * 1e3)
 }
 
-/// Queries all panels in sequence, each time that new scrapes have moved the range by a step. Returns the median time
-/// with and without the query cache, in milliseconds.
+/// Repeatedly writes enough scrapes to move the range by a step, and queries all panels in sequence. Returns the median
+/// time with and without the query cache, in milliseconds.
 fn refresh(running: &Running, args: &Args, mut end_s: i64) -> Result<(f64, f64)> {
     let target = running.targets.first().context("no target")?;
     let scrapes_each = (args.step / args.interval).max(1);
     let mut cached_ms = Vec::new();
     let mut uncached_ms = Vec::new();
-    // The first round finds an empty cache.
+    // There is one extra round, because the first one finds an empty cache.
     for refresh in 0..=args.refreshes {
         for cached in [false, true] {
             let began = Instant::now();

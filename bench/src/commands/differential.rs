@@ -8,7 +8,7 @@ use crate::servers::DataArgs;
 /// Compare answers to random PromQL queries with those of a real Prometheus.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// How many queries.
+    /// The number of queries.
     #[arg(long, default_value_t = 10_000)]
     queries: u64,
     #[command(flatten)]
@@ -21,7 +21,7 @@ pub(super) struct SharedArgs {
     /// The seed of data and queries.
     #[arg(long, default_value_t = 1)]
     pub(super) seed: u64,
-    /// The most differences of each list that are printed.
+    /// The maximum number of differences that are printed from each list.
     #[arg(long, default_value_t = 50)]
     pub(super) show: usize,
     /// Keep the servers running until Enter is pressed, for further queries.

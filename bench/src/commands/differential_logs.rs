@@ -20,12 +20,13 @@ pub(super) struct Args {
     /// How many random queries.
     #[arg(long, default_value_t = 3_000)]
     count: u64,
-    /// A file with a further query in each line. Lines that begin with # are comments. A query with `line_format` must
-    /// leave out `env="dev"`, where Loki drops lines at random that get the same text at the same time.
+    /// A file with additional queries, one per line. Lines that begin with # are comments. A query with `line_format`
+    /// must exclude `env="dev"`: there, some lines end up with the same text and time, and Loki drops such lines at
+    /// random.
     #[arg(long, value_name = "FILE")]
     queries: Option<PathBuf>,
-    /// Ask a running node, such as `http://127.0.0.1:7400`, instead of a new one. It gets the lines and keeps them, so it must
-    /// have no others than those of the same seed.
+    /// Query a running node, such as `http://127.0.0.1:7400`, instead of a new one. The generated lines are written to
+    /// that node and stay there. It must hold no other lines, except from a run with the same seed.
     #[arg(long)]
     url: Option<String>,
     #[command(flatten)]
@@ -47,7 +48,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let directory = args.shared.data.directory()?;
     let api = |running: &Running| LokiApi::new(&format!("http://{}", running.targets[0]));
     let loki = Product::Loki.start_program(&args.loki, directory.path(), |command| {
-        // Templates format times in the local zone.
+        // Run Loki in UTC, because its templates format times in the local zone.
         command.args(loki::UNSPLIT).env("TZ", "UTC");
     })?;
     let (ours, _node) = match &args.url {
@@ -68,7 +69,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
     Ok(())
 }
 
-/// Prints the shortest request of each of the most frequent kinds of differences, and returns the number of all.
+/// Prints the `show` most frequent kinds of differences, each with its shortest request. Returns the total number of
+/// differences.
 fn print(title: &str, report: &Report, show: usize) -> usize {
     let mut kinds = Vec::from_iter(&report.differences);
     kinds.sort_by_key(|(_, all)| Reverse(all.len()));

@@ -17,10 +17,10 @@ pub(super) struct Args {
     /// The program of Tempo 3.0.
     #[arg(long, value_name = "PATH")]
     tempo: PathBuf,
-    /// How many searches.
+    /// The number of searches.
     #[arg(long, default_value_t = 2_000)]
     searches: u64,
-    /// How many metrics queries.
+    /// The number of metrics queries.
     #[arg(long, default_value_t = 500)]
     metrics: u64,
     #[command(flatten)]

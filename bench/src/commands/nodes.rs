@@ -1,6 +1,7 @@
-//! What more nodes cost and save: the same samples and the same requests, on clusters of several sizes.
+//! Measures what more nodes cost and save, by sending the same samples and requests to clusters of several sizes.
 //!
-//! On three nodes, each node holds every shard. On more, a node has to ask the others.
+//! In a cluster of three nodes, each node holds every shard. In a larger cluster, a node has to read some shards from
+//! other nodes.
 
 use std::time::Duration;
 
@@ -13,9 +14,9 @@ use crate::servers::{DataArgs, Running, start_cluster};
 use crate::table;
 use crate::tenant::Tenant;
 
-/// The tenant of requests that name none, such as the writes.
+/// The tenant that a request gets if it doesn't name one. The benchmark's writes name no tenant.
 const TENANT: &str = "default";
-/// Ten minutes of samples, which is enough for a rate over five.
+/// The number of scrapes. They cover ten minutes, which is enough for a rate over five minutes.
 const SCRAPES: u32 = 40;
 /// The metric that counts the bytes which nodes send each other for queries.
 const RECEIVED_BYTES: &str = "quorate_read_received_bytes_total";
@@ -176,7 +177,7 @@ fn measure_request(
     let client_of = |target: &String| Tenant::new(TENANT, vec![target.clone()]);
     let clients: Vec<Tenant> = running.targets.iter().map(client_of).collect();
     let send = |client: &Tenant| request.send(client, load).context(request.name);
-    // The first request opens the connections.
+    // Warm up each client, so that opening connections isn't measured.
     clients.iter().try_for_each(send)?;
     let before_bytes = running.figure(RECEIVED_BYTES)?;
     let before_s = running.cpu_seconds()?;

@@ -30,13 +30,15 @@ const NAMESPACES: u64 = 199;
 /// Compare the CPU time of silencing, inhibiting and notifying with Alertmanager's.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Alerts that are posted. One in fifty is critical, and inhibits the warnings of its cluster and namespace.
+    /// The number of alerts that are posted. One in fifty is critical, and inhibits the warnings of its cluster and
+    /// namespace.
     #[arg(long, default_value_t = 10_000)]
     alerts: u64,
-    /// Silences, four in ten with a regular expression.
+    /// The number of silences. Four in ten have a regular expression.
     #[arg(long, default_value_t = 1_000)]
     silences: u64,
-    /// How often each group notifies, five seconds apart. The alerts are posted again before each time.
+    /// How many notifications each group sends, five seconds apart. The alerts are posted again before each
+    /// notification.
     #[arg(long, default_value_t = 4)]
     flushes: u32,
     #[command(flatten)]
@@ -51,7 +53,7 @@ struct Cost {
     flushes_s: f64,
     listing_s: f64,
     all_s: f64,
-    /// Each alert counts as often as it was in a notification.
+    /// The total number of alerts in all notifications. An alert counts once for each notification that contains it.
     deliveries: u64,
     notified: BTreeSet<u64>,
 }
@@ -197,7 +199,7 @@ fn configuration(webhook: &Webhook) -> Value {
             "group_by": ["alertname", "cluster"],
             "group_wait": "5s",
             "group_interval": "5s",
-            // Every flush notifies.
+            // This is shorter than `group_interval`, so that every flush of a group sends a notification.
             "repeat_interval": "1s",
         },
         "receivers": [{"name": "hook", "webhook_configs": [{"url": webhook.url(PATH)}]}],

@@ -1,4 +1,4 @@
-//! The CPU time of a sample that comes by OpenTelemetry, Influx or Graphite: three nodes beside VictoriaMetrics.
+//! Measures the CPU time per sample for OpenTelemetry, Influx and Graphite, on three nodes and on VictoriaMetrics.
 
 use std::io::Write as _;
 use std::net::{TcpListener, TcpStream};
@@ -13,7 +13,7 @@ use crate::servers::{DataArgs, Product, Running, measure_each, until};
 use crate::table;
 
 const INTERVAL_S: u64 = 10;
-/// A request has 5,000 samples.
+/// The number of hosts in a request, which gives 5,000 samples.
 const HOSTS_PER_REQUEST: u64 = 10;
 const OTLP_PATH: &str = "/opentelemetry/v1/metrics";
 const WAIT_LIMIT: Duration = Duration::from_secs(120);
@@ -21,10 +21,10 @@ const WAIT_LIMIT: Duration = Duration::from_secs(120);
 /// Measure the CPU time of a sample by protocol. Series are registered before the clock starts.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Separated by commas.
+    /// The protocols to measure, separated by commas.
     #[arg(long, value_delimiter = ',', default_value = "otlp,influx,graphite")]
     protocols: Vec<Protocol>,
-    /// Each has a connection and 5,000 series.
+    /// The number of senders. Each has one connection and 5,000 series.
     #[arg(long, default_value_t = 18)]
     senders: u64,
     /// Samples of each series.
@@ -77,7 +77,7 @@ fn measure(args: &Args, product: Product, protocol: Protocol) -> Result<Option<f
         }
         _ => running.targets.clone(),
     };
-    // VictoriaMetrics doesn't show the last half minute.
+    // End the samples well before now, because VictoriaMetrics hides the last half minute from queries.
     let start_s = now_ms().cast_unsigned() / 1_000 - (args.rounds + 10) * INTERVAL_S;
     let load = Load {
         running: &running,

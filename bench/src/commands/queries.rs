@@ -84,7 +84,7 @@ struct Timing {
     product: &'static str,
     /// The median latency of each query, in milliseconds.
     median_ms: Vec<f64>,
-    /// User and system time of all server processes for each query.
+    /// The CPU time of one run of each query: user and system time of all server processes, in milliseconds.
     cpu_ms: Vec<f64>,
     sum_of_medians_ms: f64,
 }

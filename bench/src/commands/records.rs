@@ -1,4 +1,5 @@
-//! What the benchmarks of spans and of lines share: their flags, the delay of samples beside them, and their costs.
+//! The code that the benchmarks of spans and of lines share: their flags, and the measurements of their costs and of
+//! how much they delay samples.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -22,9 +23,9 @@ pub(super) struct Signal {
     pub(super) record: &'static str,
     /// The prefix of the peer's metrics.
     pub(super) peer_metrics: &'static str,
-    /// The URLs at which Quorate takes them.
+    /// Returns the URLs at which Quorate accepts these records.
     pub(super) urls: fn(&Running) -> Vec<String>,
-    /// What is done to a new cluster before it gets any.
+    /// Prepares a new cluster before it gets any records.
     pub(super) prepare: fn(&Running) -> Result<()>,
 }
 
@@ -34,10 +35,12 @@ pub(super) struct Args {
     /// The connections that send spans or lines.
     #[arg(long, default_value_t = 6)]
     pub(super) connections: usize,
-    /// How long samples are written alone, and again beside spans or lines. 0 leaves both out.
+    /// How many seconds samples are written alone, and then again together with spans or lines. 0 skips both
+    /// measurements.
     #[arg(long, default_value_t = 30)]
     pub(super) seconds: u32,
-    /// The load beside the samples, in MB per second of spans in OTLP, or of the texts of lines.
+    /// The load that is sent together with the samples, in MB per second. Spans are measured in OTLP, and lines by
+    /// their text.
     #[arg(long, default_value_t = 20.0)]
     megabytes: f64,
     /// Run six nodes instead of three, so that no node has all groups.
@@ -61,10 +64,10 @@ struct Writes {
 pub(super) struct Cost {
     pub(super) product: &'static str,
     records_per_second: f64,
-    /// Of all copies, with background work and the last flush.
+    /// The CPU time per record, summed over all replicas. It includes background work and the last flush.
     cpu_us_per_record: f64,
     pub(super) bytes_per_record_and_copy: f64,
-    /// The memory until all records were stored.
+    /// The memory that the server used while it stored the records.
     memory: Memory,
     /// The median time of each read.
     pub(super) reads_ms: Vec<f64>,
@@ -158,8 +161,8 @@ impl Args {
 }
 
 impl Cost {
-    /// Sends this many records, waits for `finish` and for background work, and stops the server. The caller adds the
-    /// bytes and the reads after a restart.
+    /// Measures the cost of storing `records` records. Calls `send` and `finish`, waits for background work, and stops
+    /// the server. The caller fills in the stored bytes and the read times after a restart.
     pub(super) fn of_storing(
         (product, running): (Product, Running),
         records: u64,

@@ -1,4 +1,4 @@
-//! What rules cost: the same ones over the same fleet, evaluated by each product while scrapes keep coming.
+//! Measures what rules cost. Each product evaluates the same rules over the same fleet, while scrapes keep arriving.
 
 use std::time::{Duration, Instant};
 
@@ -85,10 +85,11 @@ pub(super) struct Args {
 #[derive(Debug)]
 struct Cost {
     product: &'static str,
-    /// Cores that all its processes used, ingestion included.
+    /// The number of cores that all processes of the server used, including for ingestion.
     cores: f64,
     cores_without_rules: f64,
-    /// Evaluations per interval. Fewer than there are rules means that the server falls behind.
+    /// The number of rule evaluations per interval. If this is less than the number of rules, the server is falling
+    /// behind.
     rules_per_interval: f64,
     alerts: f64,
 }

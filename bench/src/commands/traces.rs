@@ -1,4 +1,4 @@
-//! What spans cost three nodes, and how long it takes to find them, beside VictoriaTraces and Tempo.
+//! Measures what spans cost three nodes and how long it takes to find them, compared with VictoriaTraces and Tempo.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -22,11 +22,11 @@ const SPANS: Signal = Signal {
     prepare: count_old_spans,
 };
 const HOUR_NS: u64 = 3_600_000_000_000;
-/// Fewer traces would have no slow or failed one among them.
+/// The minimum number of spans. A smaller load would contain no slow or failed trace.
 pub(super) const MIN_SPANS: u64 = 100 * TRACE_SPANS;
-/// Spans are larger than this on average, so the requests that are prepared for a rate don't run out.
+/// A lower bound on the mean size of a span. It is used to prepare enough requests to sustain a given rate.
 const MIN_SPAN_BYTES: f64 = 300.0;
-/// How often each read is timed, with other parameters where it has any.
+/// How many times each read is timed. A read that has parameters gets different ones each time.
 const REPEATS: u64 = 11;
 pub(super) const READS: [&str; 5] = [
     "trace by id",
@@ -35,7 +35,7 @@ pub(super) const READS: [&str; 5] = [
     "search by error",
     "search by a rare attribute",
 ];
-/// Searches that have to look at all spans: few traces or none match them, and no index says which.
+/// Searches that have to scan all spans, because few or no traces match them and no index can find those traces.
 pub(super) const SCANS: [(&str, Route); 6] = [
     ("{ traceDuration > 2.85s }", Route::Search),
     ("{} | count() > 15", Route::Search),
@@ -98,7 +98,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     let tempo = tempo
         .map(|program| measure_tempo(args, program, &traces, &requests))
         .transpose()
-        // The figures so far took minutes to get.
+        // Print Quorate's figures even if Tempo fails, because they took minutes to measure.
         .inspect_err(|_| drop(compare_scans(&scans, None)))?;
     compare_scans(&scans, tempo.as_deref())
 }
@@ -155,8 +155,8 @@ fn measure_cost(
     Ok((cost, scans))
 }
 
-/// Makes span metrics count spans of any age. The spans cover the last hour, so most would be left out otherwise.
-/// Earlier releases count them anyway, and refuse the command.
+/// Makes span metrics count spans of any age. The spans cover the last hour, so most would be left out otherwise. The
+/// command's exit status is ignored, because earlier releases refuse it, and count spans of any age anyway.
 fn count_old_spans(running: &Running) -> Result<()> {
     let arguments = ["traces", "span-metrics", "set", "--max-age=0"];
     running.command()?.args(arguments).output()?;
@@ -226,12 +226,13 @@ pub(super) fn over_all(traces: &Traces, route: Route) -> Request {
     Request {
         route,
         start_s: start_s - 1,
-        // The last trace has ended by then, and Tempo leaves out only the last 30 seconds.
+        // This end is late enough to include the last trace, and early enough to avoid the most recent 30 seconds,
+        // which Tempo leaves out.
         end_s: start_s + HOUR_NS / 1_000_000_000 + 10,
     }
 }
 
-/// Times [`SCANS`] through Tempo's API, once metrics queries count all spans.
+/// Waits until metrics queries count all spans, and then times [`SCANS`] through Tempo's API.
 fn measure_scans(product: Product, running: &Running, traces: &Traces) -> Result<Vec<Scan>> {
     let api = TempoApi::new(product, running);
     let request = |route| over_all(traces, route);

@@ -1,5 +1,5 @@
-//! Small differences in the cost of a sample. A machine's speed changes by a tenth within seconds, so several clusters
-//! run side by side and get their load in short turns.
+//! Measures small differences in the cost of a sample. A machine's speed changes by a tenth within seconds, so several
+//! clusters run side by side and get their load in short turns.
 
 use std::path::PathBuf;
 
@@ -19,7 +19,7 @@ const INTERVAL_MS: i64 = 15_000;
 pub(super) struct Args {
     /// Other builds of quorate. Without any, TLS is measured.
     programs: Vec<PathBuf>,
-    /// Turns of each cluster.
+    /// The number of turns that each cluster gets.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(2..))]
     turns: u32,
     #[command(flatten)]
@@ -50,7 +50,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
     };
     let mut costs_us = vec![Vec::new(); clusters.len()];
     for turn in 0..args.turns {
-        // No cluster is always the first, because that may affect its cost.
+        // Rotate the order in each turn, because going first may affect a cluster's cost.
         let mut order: Vec<_> = clusters.iter().zip(&mut costs_us).collect();
         order.rotate_left(turn as usize % clusters.len());
         for ((running, _), costs_us) in order {

@@ -39,7 +39,7 @@ const FRAMES: [&str; 8] = [
     "com.zaxxer.hikari.pool.HikariPool.getConnection(HikariPool.java:181)",
 ];
 
-/// The numbers of different e-mail addresses and of different paths in [`Formats::Json`].
+/// The numbers of distinct e-mail addresses and of distinct paths in [`Formats::Json`].
 const ADDRESSES: u64 = 20_000;
 const PATHS: u64 = 5_000;
 const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -53,7 +53,8 @@ pub(crate) enum Formats {
     Json,
 }
 
-/// Lines at about even intervals. Each depends only on the seed and its number, so none has to be kept.
+/// Generated lines at roughly even intervals. Each line depends only on the seed and its number, so lines needn't be
+/// kept in memory.
 #[derive(Debug)]
 pub(crate) struct Generated {
     formats: Formats,
@@ -92,7 +93,7 @@ impl Generated {
         Generated { formats, ..self }
     }
 
-    /// The trace id of the first line from this number on that has one. No other line has it.
+    /// Returns the first trace id that occurs in line `number` or later. Each trace id occurs in only one line.
     pub(crate) fn id_from(&self, number: u64) -> String {
         let id = |number| Some(self.line(number).text.split_once(r#""trace_id":""#)?.1[..32].to_owned());
         (number..).find_map(id).unwrap_or_default()
@@ -222,7 +223,8 @@ fn json_with_strings(time: DateTime, random: &mut Random) -> String {
 /// Returns 16 random bytes in base64.
 fn request_id(random: &mut Random) -> String {
     let id: String = (0..22).map(|_| char::from(*random.pick(BASE64))).collect();
-    // One read counts lines with "error". Quorate would find it within an id, but VictoriaLogs looks for a whole word.
+    // Keep "error" out of ids, because one query counts the lines with that text. Quorate would find it within an id,
+    // but VictoriaLogs matches only whole words.
     id.replace("error", "Error")
 }
 

@@ -1,4 +1,4 @@
-//! `quorate alerts ack` and `unack`: says who handles an alert.
+//! `quorate alerts ack` and `unack`: records who is handling an alert.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ pub(super) struct SelectionArgs {
 /// Flags of `quorate alerts ack`.
 #[derive(Debug, Args)]
 pub(super) struct AckArgs {
-    /// A comment for the others, such as what you are doing about it.
+    /// A comment for your colleagues, such as what you are doing about the alert.
     #[arg(long, default_value = "", value_name = "TEXT")]
     comment: String,
     /// After this time the alerts notify again. Default: the route's acknowledgement_timeout, or else never.

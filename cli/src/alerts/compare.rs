@@ -1,4 +1,4 @@
-//! `quorate alerts compare`: where an Alertmanager and the cluster route the same alerts.
+//! `quorate alerts compare`: compares how an Alertmanager and the cluster route the same alerts.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::PathBuf;
@@ -33,9 +33,9 @@ const ROOT: usize = 0;
 /// Flags of `quorate alerts compare`.
 #[derive(Debug, Args)]
 pub(super) struct CompareArgs {
-    /// The Alertmanager, such as http://127.0.0.1:9093. It is only read.
+    /// The URL of the Alertmanager, such as http://127.0.0.1:9093. The command changes nothing there.
     url: String,
-    /// A file with its credentials and TLS settings, in the format of Prometheus's http_config.
+    /// A file with the Alertmanager's credentials and TLS settings, in the format of Prometheus's http_config.
     #[arg(long, value_name = "FILE")]
     http_config_file: Option<PathBuf>,
     /// Compare only the alerts that match, such as those of one tenant: namespace=~"shop|pay". Can be repeated.
@@ -69,8 +69,8 @@ struct Receiver {
 /// The receivers that an alert reaches, counting only those with an integration.
 type Reached = BTreeSet<String>;
 
-/// The labels of the alerts that are routed differently. The key is the pair of their receivers in the Alertmanager and
-/// in the cluster.
+/// The labels of the alerts that are routed differently. Each key is a pair: the receivers that the alerts reach in the
+/// Alertmanager, and those that they reach in the cluster.
 type Differences = BTreeMap<(Reached, Reached), Vec<HashMap<String, String>>>;
 
 pub(super) async fn run(args: CompareArgs) -> anyhow::Result<()> {
@@ -194,8 +194,8 @@ fn add_labels_of_routes<'a>(
     all.insert(labels);
 }
 
-/// Returns the receivers that an alert with `labels` reaches in the cluster. A muted route reaches nobody, unless the
-/// Alertmanager, whose configuration is `old`, currently mutes that receiver too.
+/// Returns the receivers that an alert with `labels` reaches in the cluster. `old` is the Alertmanager's configuration.
+/// A muted route is left out, unless `old` currently mutes the same receiver too.
 async fn reached_in_cluster(
     client: &Client,
     old: &NotifyConfig,
@@ -212,7 +212,7 @@ async fn reached_in_cluster(
         muted.any(|route| route.receiver == receiver)
     };
     let routes = match client.routes(&request).await {
-        // The tenant has no configuration.
+        // The tenant has no notification configuration, so the alert reaches nobody.
         Err(error) if error.code() == Some(ErrorCode::NotFound) => Vec::new(),
         found => found?,
     };

@@ -116,7 +116,7 @@ async fn apply(path: &Path, replace: bool, connect: &ConnectArgs) -> anyhow::Res
     let now_ms = now_ms();
     let before = match client.on_call(now_ms, now_ms + MAX_PERIOD_MS).await {
         Ok(before) => before,
-        // Older nodes have no schedules.
+        // Older nodes don't support schedules, so treat them as having none.
         Err(error) if error.is_unknown_method() => Default::default(),
         Err(error) => {
             print::warnings(&[format!("can't tell whether this changes who is on call: {error}")]);

@@ -95,9 +95,9 @@ pub(super) async fn run(args: HistoryArgs) -> anyhow::Result<()> {
 
 /// What an event is about.
 enum Subject<'a> {
-    /// It is written as `DiskFull{job="a"}`.
+    /// An alert, written as `DiskFull{job="a"}`.
     Alert(Labels),
-    /// It is written as Alertmanager's group key, `{}/{team="db"}:{job="a"}`.
+    /// A group of alerts, written as Alertmanager's group key: `{}/{team="db"}:{job="a"}`.
     Group { route: Vec<&'a str>, labels: Labels },
 }
 

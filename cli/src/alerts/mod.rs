@@ -38,7 +38,7 @@ pub struct AlertsArgs {
 enum AlertsCommand {
     /// List firing alerts and the state of their notifications. This is the default.
     List(list::ListArgs),
-    /// Acknowledge firing alerts. This stops their repeats and their escalation until they resolve.
+    /// Acknowledge firing alerts. This stops their repeated notifications and their escalation until they resolve.
     #[command(alias = "acknowledge")]
     Ack(acknowledge::AckArgs),
     /// Take acknowledgements back. The alerts notify again, and their escalation continues.
@@ -58,7 +58,8 @@ enum AlertsCommand {
     History(history::HistoryArgs),
     /// Show which routes match an alert with these labels.
     Route(preview::RouteArgs),
-    /// Compare where a running Alertmanager and the cluster route alerts. Fails if one would no longer reach anybody. Needs the role rules.
+    /// Compare where a running Alertmanager and the cluster route alerts. Fails if an alert would no longer reach
+    /// anybody. Needs the role rules.
     Compare(compare::CompareArgs),
     /// Render a notification template without sending anything.
     Render(preview::RenderArgs),

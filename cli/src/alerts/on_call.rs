@@ -56,18 +56,18 @@ struct ListArgs {
 struct OverrideArgs {
     /// The receiver that has the schedule.
     schedule: String,
-    /// Who is on call.
+    /// The person to put on call.
     person: String,
-    /// When it begins. A time like "2027-01-05 18:00" is in the zone of the schedule. Default: now.
+    /// When the override begins. A time like "2027-01-05 18:00" is in the zone of the schedule. Default: now.
     #[arg(long, value_parser = ScheduleTime::parse, value_name = "TIME")]
     start: Option<ScheduleTime>,
-    /// How long it lasts.
+    /// How long the override lasts.
     #[arg(long, value_parser = parse_duration, required_unless_present = "end", conflicts_with = "end")]
     duration: Option<Duration>,
-    /// When it ends.
+    /// When the override ends.
     #[arg(long, value_parser = ScheduleTime::parse, value_name = "TIME")]
     end: Option<ScheduleTime>,
-    /// A comment for the others.
+    /// A comment for your colleagues.
     #[arg(long, default_value = "", value_name = "TEXT")]
     comment: String,
     /// The name to record if the cluster needs no login. Otherwise the login is recorded.
@@ -98,7 +98,8 @@ pub async fn run_on_call(args: OnCallArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Fetches the schedules for their time zones. Missing the role `read` is an error only if one of `times` has no zone.
+/// Fetches the schedules, to learn their time zones. If the caller lacks the role `read`, this returns no schedules, or
+/// fails if one of `times` has no zone.
 async fn schedules(client: &Client, times: &[Option<ScheduleTime>]) -> anyhow::Result<Vec<OnCallSchedule>> {
     let needs_zone = times
         .iter()

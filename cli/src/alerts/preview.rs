@@ -268,7 +268,8 @@ fn examples(args: &RenderArgs) -> anyhow::Result<Examples> {
             alert.starts_at_ms = now_ms - EXAMPLE_AGE_MS;
         }
         if args.resolved {
-            // The clock of the node that renders may be behind this one.
+            // End the alert a little in the past, because the clock of the node that renders it may be behind this
+            // machine's.
             alert.ends_at_ms = now_ms - EXAMPLE_AGE_MS / 10;
         }
     }
@@ -327,7 +328,7 @@ fn parse_alerts(text: &str) -> anyhow::Result<Examples> {
     } else {
         (serde_json::from_str(text)?, None)
     };
-    // Go writes an unset time as the year 1.
+    // Go writes an unset time as the year 1, so times before 1970 become 0, which means unset.
     let time_ms = |text: Option<String>| match text {
         Some(text) => quorate_config::time::parse_timestamp(&text)
             .map(|time_ms| time_ms.max(0))

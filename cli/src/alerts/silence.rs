@@ -146,7 +146,7 @@ async fn add(args: AddArgs) -> anyhow::Result<()> {
         limit: Some(0),
         ..SearchAlertsRequest::default()
     };
-    // A token may be allowed to create silences but not to read alerts.
+    // A failure to count is not an error, because a token may be allowed to create silences but not to read alerts.
     let matches = match client.with_timeout(COUNT_TIMEOUT).search_alerts(&wanted).await {
         Ok((_, counts)) => format!("it matches {} now", counted(counts.total.into(), "firing alert")),
         Err(_) => "the alerts that it matches could not be counted".to_owned(),
@@ -187,7 +187,7 @@ async fn extend(client: &Client, id: &str, duration: Duration, end_ms: Option<i6
 async fn update(client: &Client, silence: Silence) -> anyhow::Result<String> {
     if silence.revision > 0 {
         match client.set_silence_at(silence.revision, silence.clone()).await {
-            // A cluster has no revisions until its upgrade is finalized.
+            // A cluster has no revisions until its upgrade is finalized, so fall back to an unconditional update.
             Err(error) if error.is_unknown_method() || error.code() == Some(ErrorCode::Disabled) => {}
             updated => return Ok(updated?),
         }

@@ -12,7 +12,8 @@ use crate::print::{self, one_line};
 /// Flags of `quorate advise`.
 #[derive(Debug, Args)]
 pub struct AdviseArgs {
-    /// How long a metric must have been unread, and an alert firing or silent.
+    /// The period that the advice is based on. A metric must have been unread for this long, and an alert must have
+    /// fired always or never.
     #[arg(long, default_value = "7d", value_parser = parse_duration, value_name = "DURATION")]
     history: Duration,
     /// The maximum number of lines of each kind.

@@ -27,13 +27,14 @@ pub struct DiagnoseArgs {
     /// Compare with this expression instead of an alert.
     #[arg(long, allow_hyphen_values = true, value_name = "EXPR")]
     query: Option<String>,
-    /// About when the change began: RFC 3339, Unix seconds, or relative, such as now-1h. Default with --query: now.
+    /// The approximate time at which the change began: RFC 3339, Unix seconds, or relative, such as now-1h. Default
+    /// with --query: now.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     at: Option<i64>,
-    /// How much is compared before that time. The default follows the data.
+    /// The length of the compared period before the change. Default: chosen from the data.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     before: Option<Duration>,
-    /// How much is compared after that time. The default follows the data.
+    /// The length of the compared period after the change. Default: chosen from the data.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     after: Option<Duration>,
     /// Compare only the series that match this selector. Can be repeated.
@@ -87,7 +88,7 @@ fn describe(diagnosis: &Diagnosis, is_alert: bool) -> String {
     let [start, end, time] =
         [diagnosis.start, diagnosis.end, diagnosis.time].map(|seconds| show_second((seconds * 1e3) as i64));
     let mut text = String::new();
-    // A node of 0.7.0 sends no answer.
+    // A node that runs 0.7.0 leaves the field `answer` empty.
     if !diagnosis.answer.is_empty() {
         text += &format!("{}\n\n", one_line(&diagnosis.answer));
     }
@@ -126,7 +127,7 @@ fn describe(diagnosis: &Diagnosis, is_alert: bool) -> String {
         ],
         &[2, 3],
     );
-    // Only the queries wrap.
+    // Let only the first column wrap, which holds the queries.
     for column in table.column_iter_mut().skip(1) {
         column.set_constraint(comfy_table::ColumnConstraint::ContentWidth);
     }
@@ -180,8 +181,8 @@ fn describe_logs(logs: &LogChanges, time: f64) -> String {
     )
 }
 
-/// Describes a changed log pattern, after its `rank`. The query contains the pattern, and is not put in a
-/// table, where it would wrap and couldn't be copied.
+/// Describes a changed log pattern, starting with its `rank`. The text includes a query with the pattern. It is not a
+/// table, because the query would wrap there and couldn't be copied.
 fn describe_pattern(change: &PatternChange, rank: usize, time: f64) -> String {
     let mut counts = change.show_counts();
     if change.before > 0 {

@@ -14,8 +14,9 @@ use crate::prompt;
 /// The commands of `quorate archive`.
 #[derive(Debug, Subcommand)]
 pub enum ArchiveCommand {
-    /// Show the local and archived bytes of each signal, and what the nodes read from the store. Fails if archived data is
-    /// lost, if backups fail or have stopped, if they can't move data that is due, or if a group doesn't respond.
+    /// Show the local and archived bytes of each signal, and what the nodes read from the store. Fails if archived data
+    /// is lost, if backups fail or have stopped, if backups can't archive data that is due, or if a group doesn't
+    /// respond.
     Status {
         /// Print JSON.
         #[arg(long)]
@@ -25,8 +26,9 @@ pub enum ArchiveCommand {
     },
     /// Give up the archived data whose objects are missing or damaged.
     ///
-    /// Queries that need this data fail until then, and succeed without it afterwards. First try to bring the objects back
-    /// from a copy of the store. The command shows what it would give up, and asks.
+    /// Queries that need this data fail until you give it up. Afterwards they succeed, without the data. First try to
+    /// bring the objects back from a copy of the store. The command shows what it would give up, and asks for
+    /// confirmation.
     DiscardLost {
         /// Don't ask for confirmation.
         #[arg(long, short)]
@@ -62,8 +64,8 @@ async fn status(client: &Client, json: bool) -> anyhow::Result<()> {
     check(&status, &client.backup_status(0).await?)
 }
 
-/// Fails if an operator has to act. Data that only waits for the next backup, as it does after a local retention was
-/// shortened, needs no action.
+/// Fails if an operator has to act. No action is needed for data that is only waiting for the next backup, for example
+/// after a local retention was shortened.
 fn check(status: &ArchiveStatus, backups: &BackupStatus) -> anyhow::Result<()> {
     ensure!(status.lost_items == 0, "archived data is lost");
     if let Some(failed) = &backups.failed {

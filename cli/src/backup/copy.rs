@@ -17,11 +17,11 @@ use crate::print::{self, counted};
 /// Flags of `quorate backup copy`.
 #[derive(Debug, Args)]
 pub struct CopyArgs {
-    /// The target: an empty directory or bucket, or an earlier copy. It gets the same key. The flags of the source hold
-    /// for it too, unless it has its own.
+    /// The target: an empty directory or bucket, or an earlier copy. It gets the same key as the source. The flags of
+    /// the source apply to the target too, unless a --to-* flag overrides them.
     #[arg(long, value_name = "STORE")]
     to: String,
-    /// The URL of the target's server. An empty one stands for Amazon's, Google's or Microsoft's.
+    /// The URL of the target's server. An empty value selects the standard endpoint of Amazon, Google or Microsoft.
     #[arg(long, value_name = "URL")]
     to_endpoint: Option<String>,
     /// The region of the target.
@@ -33,7 +33,7 @@ pub struct CopyArgs {
     /// Only the backup with this name, or the last one that was finished by this time. Default: all that aren't thinned.
     #[arg(long, value_parser = parse_choice, allow_hyphen_values = true, value_name = "TIME")]
     at: Option<Choice>,
-    /// Also read the objects that the target has, and send damaged ones again.
+    /// Also read the objects that the target already has, and copy damaged ones again.
     #[arg(long)]
     repair: bool,
     /// Afterwards, delete the backups and objects in the target that the source no longer has, so that deleted and expired
@@ -136,7 +136,8 @@ fn report_damage(
         .iter()
         .flat_map(|one| one.backups.union(&one.archived_in));
     let needing = BTreeSet::from_iter(needing);
-    // Only older backups need the unreadable objects. This happens after lost archived data was discarded.
+    // If only older backups need the unreadable objects, suggest deleting those backups. This happens after lost
+    // archived data was discarded.
     if !needing.is_empty()
         && chosen
             .iter()

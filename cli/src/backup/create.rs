@@ -16,14 +16,15 @@ use crate::time::show_second;
 use crate::{archive, print};
 
 const POLL: Duration = Duration::from_millis(200);
-/// How long a request may be unknown to the responding node, which may lag behind the node that accepted it.
+/// How long to keep polling while the responding node doesn't know the backup request. That node may lag behind the
+/// node that accepted the request.
 const UNKNOWN_FOR: Duration = Duration::from_secs(60);
 
 /// Flags of `quorate backup create`.
 #[derive(Debug, Args)]
 pub struct CreateArgs {
-    /// Another store than store.url, as the nodes reach it: an absolute path or a bucket. They use their own key and
-    /// credentials for it, and never remove backups from it.
+    /// Back up to this store instead of store.url: an absolute path on the nodes, or a bucket. The nodes use their own
+    /// key and credentials for it, and never remove backups from it.
     #[arg(long, value_name = "STORE")]
     to: Option<String>,
     /// Do what both `quorate backup take-over` and `quorate backup accept-store` do, without asking.

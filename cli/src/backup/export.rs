@@ -22,7 +22,7 @@ use crate::export::{GivenTime, given_time};
 use crate::listing::parse_selectors;
 use crate::print::{self, counted};
 
-/// How many series wait between the reader and the destination.
+/// The maximum number of series that are queued between the reader and the destination.
 const QUEUED_SERIES: usize = 4;
 
 /// The series to read from one shard of a backup.
@@ -33,7 +33,7 @@ pub struct ShardSelection {
     pub entry: GroupEntry,
     /// The tenant of the series.
     pub tenant: String,
-    /// A series is read if it matches one of them.
+    /// The selectors. A series is read if it matches any of them.
     pub selectors: Vec<Vec<Matcher>>,
     /// The inclusive window, in Unix milliseconds.
     pub window_ms: (i64, i64),
@@ -60,8 +60,8 @@ pub struct ExportArgs {
     /// With --openmetrics, skip native histograms instead of failing.
     #[arg(long, conflicts_with = "to_tenant")]
     without_native_histograms: bool,
-    /// Write the samples into this tenant of the cluster at --endpoint. It may be the one that they are from. Stored
-    /// samples are never overwritten.
+    /// Write the samples into this tenant of the cluster at --endpoint. It may be the tenant that they were backed up
+    /// from. Stored samples are never overwritten.
     #[arg(long, value_name = "TENANT")]
     to_tenant: Option<String>,
     /// The backup with this name, or the last one that was finished by this time. Default: the newest.
@@ -82,7 +82,7 @@ pub struct ExportArgs {
     connect: ConnectArgs,
 }
 
-/// How far an export is. It is saved after each shard.
+/// The progress of an export. It is saved after each shard.
 #[derive(Serialize, Deserialize)]
 struct State {
     backup: BackupId,
@@ -98,7 +98,8 @@ impl ExportArgs {
     fn selectors(&self) -> anyhow::Result<Vec<Vec<Matcher>>> {
         let mut selectors = parse_selectors(&self.matches)?;
         if self.to_tenant.is_some() {
-            // Start timestamps are samples of hidden series, which only this matcher selects.
+            // Add a second selector for the start timestamps. They are samples of hidden series, which only this
+            // matcher selects.
             let hidden = parse_selectors(&[format!("{{{START_TIMESTAMPS}}}")])?.concat();
             let starts = selectors.iter().map(|matchers| [&matchers[..], &hidden].concat());
             selectors.extend(starts.collect::<Vec<_>>());
@@ -226,7 +227,7 @@ pub(crate) async fn run(args: ExportArgs, read_shard: ReadShard) -> anyhow::Resu
         manifest.id
     ))?;
     if series == 0 {
-        // The partial file is empty, and nothing depends on its removal.
+        // Remove the partial file, which is empty. A failure to remove it is harmless.
         let _removed = args.openmetrics.map(|path| std::fs::remove_file(partial(&path)));
         bail!(
             "no series of tenant {tenant} matches in that backup; check --tenant, and choose an earlier one with --at"

@@ -8,7 +8,7 @@ use super::store::StoreArgs;
 use crate::print::counted;
 use crate::{print, prompt};
 
-/// The format level that introduces holds. Releases that know only lower levels ignore them.
+/// The format level that introduces holds on backups. Releases that know only lower levels ignore holds.
 const HOLDS_LEVEL: u32 = 7;
 
 /// Backups in a store.
@@ -27,7 +27,7 @@ pub struct LabelArgs {
     /// The name of the backup.
     #[arg(value_parser = parse_name)]
     backup: BackupId,
-    /// One line of at most 200 characters. An empty one removes the label.
+    /// The label: one line of at most 200 characters. An empty value removes the label.
     label: String,
     #[command(flatten)]
     store: StoreArgs,
@@ -94,8 +94,8 @@ pub(super) async fn release(args: BackupsArgs) -> anyhow::Result<()> {
     warn_of_archive(&store, &backups, "Hold the backup again").await
 }
 
-/// Warns if `backups` refer to archived items that only a former owner of the store uses. The store's garbage
-/// collection keeps only what backups refer to, even if a cluster that no longer owns the store still reads it.
+/// Warns if `backups` refer to archived items that only a former owner of the store uses. Garbage collection deletes an
+/// item once no backup refers to it, even if that former owner still reads it.
 async fn warn_of_archive(store: &BackupStore, backups: &[BackupId], remedy: &str) -> anyhow::Result<()> {
     let items = store.items_of_other_clusters(backups).await? as u64;
     if items > 0 {

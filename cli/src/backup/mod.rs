@@ -20,33 +20,36 @@ use crate::connect::NodesArgs;
 pub enum BackupCommand {
     /// Have the cluster make a backup now, and wait for it.
     ///
-    /// It has all that was acknowledged before the command. If you interrupt the command, the cluster continues. What a
-    /// failed attempt has uploaded isn't uploaded again.
+    /// The backup contains every write that was acknowledged before the command. If you interrupt the command, the
+    /// cluster continues. Data that a failed attempt has uploaded isn't uploaded again.
     Create(create::CreateArgs),
-    /// Show the cluster's newest backup, and why the last attempt has failed. Fails if it has, or if backups have stopped.
+    /// Show the cluster's newest backup, and the error of the last attempt, if any. Fails if that attempt has failed,
+    /// or if backups have stopped.
     Status(StatusArgs),
     /// Confirm that backups have stopped on purpose.
     ///
-    /// A cluster that has made backups reports their end until you run this. First remove store.url on all nodes, or set
-    /// backup.interval to 0. The store isn't touched. A cluster with archived data refuses this.
+    /// If a cluster has made backups and no longer does, it reports a problem until you run this. First remove
+    /// store.url on all nodes, or set backup.interval to 0. The store isn't touched. A cluster with archived data
+    /// refuses this.
     Disable(NodesArgs),
     /// Make this cluster the owner of another cluster's store, and make a backup there.
     ///
     /// The other cluster can't write to the store any more, so the command asks first.
     TakeOver(ownership::TakeOverArgs),
-    /// Go on with a store.url that has lost this cluster's backups or archive, and make a backup there.
+    /// Keep using a store.url that has lost this cluster's backups or archive, and make a backup there.
     ///
-    /// An empty place becomes a new store. The command says how much archived data is at stake, and asks.
+    /// If the directory or bucket is empty, it becomes a new store. The command says how much archived data is at
+    /// stake, and asks for confirmation.
     AcceptStore(ownership::AcceptArgs),
     /// List the backups in a store.
     List(list::ListArgs),
     /// Keep backups until they are released. This also brings back a backup that was thinned within the last day.
     Hold(manage::BackupsArgs),
-    /// Let held backups be thinned and deleted.
+    /// Release held backups, so that they can be thinned and deleted.
     Release(manage::BackupsArgs),
     /// Give a backup a label, which `quorate backup list` shows.
     Label(manage::LabelArgs),
-    /// Delete backups for good. A held backup and the newest one are refused.
+    /// Delete backups permanently. Held backups and the newest backup can't be deleted.
     Delete(manage::DeleteArgs),
     /// Show which backups a thinning would keep now, and why. It changes nothing.
     Preview(preview::PreviewArgs),
@@ -56,8 +59,8 @@ pub enum BackupCommand {
     Verify(verify::VerifyArgs),
     /// Copy backups to another store.
     ///
-    /// Only what the target lacks is sent, so an interrupted copy resumes. If objects can't be read, all others are copied,
-    /// and the command names those and fails. Nothing is deleted in the target without --delete.
+    /// Only what the target lacks is sent, so an interrupted copy resumes. If some objects can't be read, the command
+    /// copies all others, lists the unreadable ones, and fails. Nothing is deleted in the target without --delete.
     Copy(copy::CopyArgs),
     /// Read series from a backup, into a file or back into a cluster.
     ///

@@ -12,7 +12,7 @@ use crate::{print, prompt};
 /// Flags of `quorate backup take-over`.
 #[derive(Debug, Args)]
 pub struct TakeOverArgs {
-    /// Another store than store.url, as the nodes reach it.
+    /// Take over this store instead of store.url. Give the path or URL under which the nodes reach it.
     #[arg(long, value_name = "STORE")]
     to: Option<String>,
     /// Don't ask for confirmation.

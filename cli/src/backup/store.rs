@@ -15,7 +15,7 @@ pub(crate) struct StoreArgs {
     /// A directory, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azure://CONTAINER/PREFIX.
     #[arg(env = "QUORATE_STORE_URL", value_name = "STORE")]
     store: Option<String>,
-    /// A node's configuration file. Its section `store` gives what the flags don't.
+    /// A node's configuration file. Its section `store` provides the settings that no flag gives.
     #[arg(long, env = "QUORATE_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
     /// The file with the key of the backups.
@@ -88,8 +88,8 @@ pub(crate) fn parse_choice(text: &str) -> Result<Choice, String> {
     }
 }
 
-/// Returns the chosen backup. Without a choice, returns all backups except thinned ones whose manifest is intact. Fails
-/// if there is none.
+/// Returns the chosen backup. Without a choice, returns all backups that aren't thinned, and all whose manifest can't
+/// be read. Fails if there is no such backup.
 pub(super) async fn chosen(store: &BackupStore, choice: Option<Choice>) -> anyhow::Result<Vec<BackupId>> {
     let backups = match choice {
         Some(choice) => vec![store.find(choice).await?.id],

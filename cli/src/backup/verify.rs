@@ -19,8 +19,8 @@ use crate::time::now_ms;
 
 const CONCURRENT_READS: usize = 4;
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
-/// An interrupted verification is resumed only within this time. What an older run has read says too little about the
-/// current state of the store.
+/// An interrupted verification is resumed only within this time. After that, the store may have changed too much for
+/// the earlier results to be trusted.
 const RESUME_WITHIN_MS: u64 = 24 * 3_600_000;
 
 /// Flags of `quorate backup verify`.
@@ -36,14 +36,15 @@ pub struct VerifyArgs {
     store: StoreArgs,
 }
 
-/// How far a run has read.
+/// The progress of a verification, which is saved so that it can resume.
 #[derive(Serialize, Deserialize)]
 struct State {
     began_ms: i64,
-    /// The backups whose objects up to `last` were read. Later backups may have more objects before it.
+    /// The backups whose objects have been read up to `last`. A backup that was made since then may have unread objects
+    /// that sort before `last`.
     backups: BTreeSet<BackupId>,
     last: Option<ObjectRef>,
-    /// These are read again.
+    /// The objects that were found damaged. A resumed verification reads them again.
     damaged: BTreeSet<ObjectRef>,
 }
 

@@ -28,9 +28,9 @@ pub struct DashboardsArgs {
 
 #[derive(Debug, Subcommand)]
 enum DashboardsCommand {
-    /// Check dashboard files, and list the panels that can't be shown. It needs no cluster.
+    /// Check dashboard files, and list the panels that can't be shown. The command needs no cluster.
     ///
-    /// It fails if a file is invalid or two files have one uid, but not for panels that can't be shown.
+    /// It fails if a file is invalid or two files have the same uid, but not for panels that can't be shown.
     Check {
         /// Files with Grafana's JSON, or directories that are searched for *.json.
         #[arg(required = true)]
@@ -39,7 +39,7 @@ enum DashboardsCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Store dashboard files in the tenant. Each replaces the dashboard with its uid.
+    /// Store dashboard files in the tenant. Each file replaces the dashboard that has the same uid.
     ///
     /// All files are checked before the first is stored.
     Apply {
@@ -94,7 +94,8 @@ pub async fn run(args: DashboardsArgs) -> anyhow::Result<()> {
                 .await
                 .map_err(explained)?
                 .json;
-            // On a terminal, control characters are escaped, so each line that ends in CRLF would show an escaped CR.
+            // Convert CRLF to LF for a terminal. Control characters are escaped there, so each line would otherwise end
+            // in an escaped CR.
             print::text(if io::stdout().is_terminal() {
                 json.replace("\r\n", "\n")
             } else {
@@ -158,7 +159,7 @@ async fn apply(paths: &[PathBuf], connect: &ConnectArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns a line about the file, and one for each part of it that is not shown.
+/// Returns a line about the file, and a line for each part of the dashboard that the web UI can't show.
 fn describe(path: &Path, outcome: &str, report: &DashboardReport) -> String {
     let mut lines = vec![format!(
         "{}: {outcome} \"{}\" (uid {}), {} of {} shown",

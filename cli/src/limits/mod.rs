@@ -97,7 +97,8 @@ pub(super) async fn run(command: LimitsCommand) -> anyhow::Result<()> {
                 client
             };
             let limits = client.set_limits(tenant.as_deref(), &changes).await;
-            // This program has accepted each of the names, so a node that doesn't know one must be older.
+            // This program has already validated the names of the limits, so a node that rejects one must run an older
+            // release.
             if let Err(error) = &limits
                 && error.to_string().contains("there is no limit")
             {
@@ -143,7 +144,7 @@ fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
     };
     let value = match (value, limit.is_time) {
         ("default", _) => None,
-        // `show` prints 0 as "none".
+        // Accept "none" for 0, because `show` prints 0 that way.
         ("none", false) => Some(0),
         ("none", true) if is_off_at_zero(name) => Some(0),
         ("off", true) if LocalRetention::named(name).is_some() => Some(0),
@@ -161,7 +162,7 @@ fn parse(change: &str) -> anyhow::Result<(String, Option<u64>)> {
     Ok((name.to_owned(), value))
 }
 
-/// Whether a duration of 0 means no limit. For the other durations, it is the strictest value.
+/// Returns whether a duration of 0 turns off the limit with this name. For the other limits, 0 is the strictest value.
 fn is_off_at_zero(name: &str) -> bool {
     name == quorate_api::limits::MAX_QUERY_RANGE.name
 }

@@ -13,16 +13,17 @@ use crate::time_range::show_time_ns;
 
 /// How far in time from a line its context is searched for.
 const REACH_NS: u64 = 3_600_000_000_000;
-/// How many extra lines a page asks for, because lines of other streams and lines with equal times use up part of it.
+/// How many extra lines are requested in each page. Part of a page is taken up by lines of other streams, and by lines
+/// with equal times.
 const SPARE_LINES: usize = 50;
-/// The most lines of a stream that are held in memory on one side of a line.
+/// The maximum number of a stream's lines that are held in memory, before or after a matching line.
 const MAX_HELD_LINES: usize = 100_000;
 
 /// The flags of `grep` for the lines around a line.
 #[derive(Debug, Clone, Copy, Args)]
 pub(super) struct ContextArgs {
-    /// Also print this many lines of the same stream before and after each line that is found, from within an hour of it.
-    /// The lines are then printed stream by stream, and as they are stored.
+    /// Also print this many lines of the same stream before and after each line that is found, if they are within an
+    /// hour of it. The output is then grouped by stream, and shows the lines as they are stored.
     #[arg(long, short = 'C', value_name = "LINES", value_parser = clap::value_parser!(u16).range(..=1_000))]
     context: Option<u16>,
     /// Like --context, but only before each line.
@@ -53,7 +54,7 @@ type LinePosition = (u64, usize);
 struct Shown {
     line: LogLine,
     is_found: bool,
-    /// Whether the line before it in the stream is shown too.
+    /// Whether the preceding line of the stream is shown too.
     continues: bool,
 }
 
@@ -115,7 +116,8 @@ async fn around(
             "can't find the stream of the line at {}; a query with --context must neither drop nor change its labels",
             show_time_ns(time_ns)
         );
-        // If the query has changed the texts, any line with this time may be the match.
+        // Narrow the lines with this time down to those whose text was found. If no text is equal, the query has
+        // rewritten the texts, and any of these lines may be the match.
         let texts = BTreeSet::from_iter(found.iter().map(|line| &line.text));
         if hits.iter().any(|at| texts.contains(&lines[*at].text)) {
             hits.retain(|at| texts.contains(&lines[*at].text));
@@ -135,8 +137,8 @@ async fn around(
     Ok(shown.into_values().collect())
 }
 
-/// Returns the lines of a stream at `time_ns`, followed by at least `wanted` more in one direction. If a time is
-/// included, so are all of its lines, so that the `LinePosition` of each is known.
+/// Returns the lines of a stream at `time_ns`, followed by at least `wanted` more in one direction. Lines with the same
+/// time are returned either all or not at all, so that the `LinePosition` of each is known.
 async fn beyond(
     source: &impl Source,
     labels: &[Label],
@@ -161,7 +163,7 @@ async fn beyond(
             if others >= wanted && lines.last().is_some_and(|last| last.time_ns != line.time_ns) {
                 return Ok(false);
             }
-            // The selector also matches streams with further labels.
+            // Compare all labels, because the selector also matches streams that have additional labels.
             if line.labels == labels {
                 others += usize::from(line.time_ns != time_ns);
                 lines.push(line);
@@ -179,7 +181,7 @@ async fn beyond(
 }
 
 fn selector(labels: &[Label]) -> String {
-    // JSON's string escapes are a subset of LogQL's.
+    // Quote the value as JSON. This is valid LogQL, because JSON's string escapes are a subset of LogQL's.
     let matcher = |label: &Label| format!("{}={}", label.name, serde_json::Value::from(&*label.value));
     format!("{{{}}}", Vec::from_iter(labels.iter().map(matcher)).join(","))
 }
@@ -190,7 +192,7 @@ mod tests {
 
     use super::*;
 
-    /// Has pages of two lines.
+    /// A fake source that returns two lines per page.
     impl Source for Vec<LogLine> {
         async fn page(&self, search: &SearchLinesRequest) -> anyhow::Result<SearchLinesResponse> {
             assert_eq!(search.query, r#"{a="\"\n"}"#);

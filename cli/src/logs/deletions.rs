@@ -30,7 +30,7 @@ pub(super) async fn run(args: DeletionsArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints the nodes that have yet to erase lines. With `wait`, it fails if there are any after that time.
+/// Prints the nodes that have yet to erase lines. With `wait`, waits up to that long for them, and fails if any remain.
 pub(super) async fn report(client: &Client, wait: Option<Duration>, json: bool) -> anyhow::Result<()> {
     let check = async || match client.pending_erasures().await {
         Ok(pending) if !pending.is_empty() => Err(Ok(pending)),

@@ -1,4 +1,4 @@
-//! A line as text for people, and as JSON that loses nothing.
+//! Formats a log line as readable text, or as lossless JSON.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,8 @@ pub(super) struct FormatArgs {
     /// Print only the text of each line.
     #[arg(long, conflicts_with = "json")]
     pub(super) raw: bool,
-    /// Print a JSON object for each line, as an export has it. A metric query is printed in the format of PromQL's.
+    /// Print a JSON object for each line, as in an export. The result of a metric query has the same format as that of
+    /// a PromQL query.
     #[arg(long)]
     pub(super) json: bool,
 }
@@ -52,7 +53,7 @@ impl FormatArgs {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct JsonLine {
-    /// RFC 3339, because JSON's numbers often can't hold nanoseconds.
+    /// The time in RFC 3339. It is a string, because many JSON parsers would round a number of nanoseconds.
     time: String,
     text: String,
     labels: BTreeMap<String, String>,

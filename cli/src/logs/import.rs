@@ -54,13 +54,14 @@ pub(super) async fn run(args: ImportArgs) -> anyhow::Result<()> {
 fn read(input: impl Read, store: &mut dyn FnMut(Together) -> bool) -> anyhow::Result<()> {
     let objects = serde_json::Deserializer::from_reader(BufReader::new(input)).into_iter::<JsonLine>();
     let mut simultaneous = Vec::<LogLine>::new();
-    // An export of the web UI may have its newest line first.
+    // The lines may be sorted in either direction, because an export from the web UI may have its newest line first.
     let mut is_oldest_first = None;
     for (object, number) in objects.zip(1u64..) {
         let line = object?.into_stored().with_context(|| format!("line {number}"))?;
         if let Some(last) = simultaneous.last().filter(|last| last.time_ns != line.time_ns) {
             let is_newer = last.time_ns < line.time_ns;
-            // Out of order, equal lines could end up in different requests, and would be stored only once.
+            // Refuse unsorted input. Identical lines could otherwise end up in different requests, and would then be
+            // stored only once.
             ensure!(
                 *is_oldest_first.get_or_insert(is_newer) == is_newer,
                 "line {number} is out of the order of times; sort the lines, or import each export by itself"

@@ -15,22 +15,23 @@ mod search;
 /// The subcommands of `quorate logs`.
 #[derive(Debug, clap::Subcommand)]
 pub enum LogsCommand {
-    /// List the newest lines that a LogQL query finds, the oldest of them first.
+    /// List the newest lines that a LogQL query finds, in chronological order.
     ///
     /// A metric query is evaluated once, at --end or now. With --since or --start, it is drawn as a chart.
     Search(search::SearchArgs),
     /// Group the lines that a LogQL query finds by their patterns, and count them.
     ///
-    /// A pattern has <_> for what varies. The filter |> with it finds its lines.
+    /// In a pattern, <_> stands for text that varies. To find the lines of a pattern, use it in the filter |>.
     Patterns(patterns::PatternsArgs),
     /// Write all lines that a LogQL query finds, the oldest first, as one JSON object each.
     ///
-    /// With --elasticsearch, it sends them to Elasticsearch or OpenSearch instead, once or as they arrive.
+    /// With --elasticsearch, the command sends the lines to Elasticsearch or OpenSearch instead, either once or
+    /// continuously as they arrive.
     Export(export::ExportArgs),
-    /// Store the lines of an export, except those that the tenant has.
+    /// Store the lines of an export, except those that the tenant already has.
     ///
-    /// It needs the role admin. Labels that the export's query has parsed are left out. If an import is interrupted, run it
-    /// again.
+    /// It needs the role admin. Labels that the export's query has parsed are left out. If an import is interrupted,
+    /// run it again.
     Import(import::ImportArgs),
     /// Delete the lines that match a selector and filters.
     ///

@@ -46,7 +46,7 @@ pub(super) async fn run(args: PatternsArgs) -> anyhow::Result<()> {
     let now_ms = now_ms();
     let (start_ns, end_ns) = args.range.bounds_ns(now_ms)?;
     let now_ns = now_ms.unsigned_abs().saturating_mul(1_000_000);
-    // A chart needs a range with both ends.
+    // If only a start is given, end the range now, because a chart needs both ends.
     let end_ns = end_ns.or(start_ns.map(|start_ns| start_ns.max(now_ns + 999_999)));
     let request = FindPatternsRequest {
         query: args.query,

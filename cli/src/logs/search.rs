@@ -34,8 +34,8 @@ pub struct SearchArgs {
     /// Find the oldest lines of the time range, not the newest.
     #[arg(long)]
     forward: bool,
-    /// Go on with the lines that arrive, whatever their times. If a node fails, it continues at another endpoint, and
-    /// neither loses nor repeats a line.
+    /// Keep printing new lines as they arrive, whatever their timestamps. If a node fails, the command continues at
+    /// another endpoint, and neither loses nor repeats a line.
     #[arg(long, short, conflicts_with_all = ["end", "forward", "ContextArgs"])]
     follow: bool,
     #[command(flatten)]
@@ -68,7 +68,8 @@ pub(super) async fn run(args: SearchArgs) -> anyhow::Result<()> {
         Err(_) if !args.query.contains(['{', '(']) => bail!(
             r#"the argument must be LogQL; to find a text in all lines, give '{{service_name=~".+"}} |= anywhere("TEXT")'"#
         ),
-        // Send the query anyway. The node reports what is wrong with it, or is newer and understands it.
+        // Send the query although it doesn't parse here. The node either reports the error, or runs a newer release
+        // that understands the query.
         Err(_) => {}
     }
     unless_closed(lines(&args, &reader).await)

@@ -58,8 +58,8 @@ pub(super) async fn run(args: &CanStopArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Asks the cluster whether the nodes can be stopped. If it doesn't respond, the verdict is unknown. Fails only on a
-/// refusal that waiting can't change.
+/// Asks the cluster whether the nodes can be stopped. If the cluster doesn't respond, the verdict is unknown. Fails
+/// only on an error that a retry wouldn't fix.
 async fn check(args: &CanStopArgs) -> anyhow::Result<CheckStopResponse> {
     let unknown = |why: String| CheckStopResponse {
         unknown: Some(why),

@@ -22,7 +22,7 @@ use crate::{poll, print};
 
 /// The highest pod number of a StatefulSet, counting from 1. This is also the maximum number of nodes of a cluster.
 pub const MAX_PODS: u64 = 256;
-/// Node ids are never reused, so a pod whose node was removed adds this to its id.
+/// The amount by which a pod increases its node id after its node was removed, because node ids are never reused.
 pub const ID_STEP: u64 = 1_000;
 /// How long nodes must stay ready. This exceeds the chart's `preStop`, during which a deleted pod still reports that it
 /// is ready.
@@ -80,10 +80,10 @@ pub struct PrepareArgs {
     /// A file with the number of pods before the change. If it doesn't exist, there are none.
     #[arg(long, value_name = "FILE")]
     replicas_file: PathBuf,
-    /// Go on even if nodes aren't ready, so that a restart may take the majority.
+    /// Continue even if nodes aren't ready. A restart may then cost a group its quorum.
     #[arg(long)]
     allow_down: bool,
-    /// The value of upgrade.allowDown that would let this change pass. A rollback has none.
+    /// The value of upgrade.allowDown that would let this change pass. It is not given for a rollback.
     #[arg(long, value_name = "NAME")]
     change: Option<String>,
     #[command(flatten)]
@@ -132,7 +132,7 @@ async fn prepare(args: &PrepareArgs) -> anyhow::Result<()> {
     if args.allow_down {
         return Ok(());
     }
-    // This comes last, because a drain can take hours.
+    // Check readiness last, because a drain can take hours, and nodes may fail meanwhile.
     let advice = match &args.change {
         Some(change) => format!("To go on anyway, set upgrade.allowDown={change}"),
         None => {
@@ -159,8 +159,8 @@ async fn drain(client: &Client, members: &[Member], replicas: u64) -> anyhow::Re
     wait::until(client, &Goal::Drained(leaving), meta_index).await
 }
 
-/// Returns the nodes that a rolling update wouldn't wait for. The update begins with the last pod, and checks only the
-/// pods that it has already passed.
+/// Returns the nodes that a rolling update wouldn't wait for. The update begins with the last pod, and waits only for
+/// the pods that it has already restarted.
 fn unguarded(members: &[Member], replicas: u64) -> Vec<&Member> {
     let holding = members.iter().filter(|member| member.state() != State::Drained);
     let last = holding.clone().map(|member| pod_of(member.id)).max();
@@ -168,9 +168,9 @@ fn unguarded(members: &[Member], replicas: u64) -> Vec<&Member> {
     holding.filter(|member| pod_of(member.id) < last).collect()
 }
 
-/// Fails unless all `unguarded` nodes are ready. Each node is asked directly, because a node that is up can't vote
-/// while it copies its data. A cluster that doesn't respond fails the check too, because it may be working and only be
-/// unreachable for the hook. `CheckStop` can't be used, because the nodes may still run 0.6.0.
+/// Fails unless all `unguarded` nodes are ready. Each node is asked directly, because a node can be up and still unable
+/// to vote while it copies its data. A cluster that doesn't respond fails the check too, because it may be working and
+/// only be unreachable for the hook. `CheckStop` can't be used, because the nodes may still run 0.6.0.
 async fn check_ready(args: &HookArgs) -> anyhow::Result<()> {
     let (_, status) = connect(args).await?;
     let checks = unguarded(&status.members, args.replicas)
@@ -221,8 +221,8 @@ async fn settle(args: &HookArgs) -> anyhow::Result<()> {
     if !gone.is_empty() {
         super::remove_and_wait(&client, &gone).await?;
     }
-    // The first node placed the shards before it knew the zones of the others, and they don't move unless a rebalance
-    // is requested.
+    // Request a rebalance by setting `rebalance` again. The first node placed the shards before it knew the zones of
+    // the other nodes, and the shards don't move without a request.
     if status.settings.is_some_and(|settings| settings.rebalance) {
         let change = SetSettingsRequest {
             rebalance: Some(true),
@@ -233,8 +233,8 @@ async fn settle(args: &HookArgs) -> anyhow::Result<()> {
     print::line(format_args!("The cluster is set up for {} pods.", args.replicas))
 }
 
-/// Fails if a node beyond the first `replicas` pods is still active. Installing over kept volumes, or a change without
-/// hooks, can leave out pods that nobody has asked to remove.
+/// Fails if a node beyond the first `replicas` pods is still active. Such a node loses its pod without a drain, which
+/// can happen if the chart is installed over existing volumes, or changed without hooks.
 fn ensure_drained(members: &[Member], replicas: u64) -> anyhow::Result<()> {
     let active = ids(members, |member| {
         pod_of(member.id) > replicas && member.state() == State::Active

@@ -106,7 +106,7 @@ pub(crate) enum MembershipCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Read all replicas through their checksums now, and repair damaged ones from intact ones.
+    /// Verify the checksums of all replicas now, and repair damaged replicas from intact ones.
     ///
     /// The command fails if damage remains, or if a node is down. If you interrupt it, the cluster continues.
     #[command(mut_arg("no_wait", |flag| flag.help("Return as soon as the scrub has started, without waiting for its result")))]
@@ -135,7 +135,7 @@ pub(crate) struct WaitArgs {
     connect: ConnectArgs,
 }
 
-/// A client that knows all members, so that it outlives the removal of the node that it began with.
+/// A client that knows all members, so that it keeps working after the node that it first connected to is removed.
 struct Session {
     client: Client,
     /// The status before any change.
@@ -166,15 +166,15 @@ impl Session {
         print::text(describe::plan(&self.client.plan_moves(&change).await?))
     }
 
-    /// Prints the warnings that will apply once the nodes are gone, and begins to remove them. Returns the index of the
-    /// change.
+    /// Prints the warnings that will apply after the nodes are gone, and begins to remove the nodes. Returns the index
+    /// of the change in the meta group's log.
     async fn remove(&self, nodes: &[u64]) -> anyhow::Result<u64> {
         let change = PlanMovesRequest {
             drain: nodes.to_vec(),
             ..PlanMovesRequest::default()
         };
-        // If planning fails, the removal reports why. Nodes that are already removed have no plan either, and that is
-        // not an error.
+        // Ignore a failure to plan. Either the removal below reports the same error, or the nodes are already removed,
+        // which is not an error.
         if let Ok(plan) = self.client.plan_moves(&change).await {
             describe::warnings(&plan).for_each(print::note);
         }
@@ -273,7 +273,7 @@ async fn resize(session: &Session, size: usize, dry_run: bool) -> anyhow::Result
         return session.show_plan(change).await;
     }
     if !change.undrain.is_empty() {
-        // The change takes two calls, so plan it first. Neither call is made unless both can succeed.
+        // The change takes two calls, so plan it first, and make neither call unless both can succeed.
         session.client.plan_moves(&change).await?;
         session.client.undrain_nodes(&change.undrain).await?;
         print::line(format_args!(

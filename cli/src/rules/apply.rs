@@ -30,7 +30,7 @@ pub(super) struct ApplyArgs {
     /// Derive namespaces from the files' paths relative to this directory.
     #[arg(long, value_name = "DIR", conflicts_with = "namespace")]
     root: Option<PathBuf>,
-    /// Delete all other namespaces of the tenant, except for their groups in a language that the files don't have.
+    /// Delete all other namespaces of the tenant. Groups in a query language that the files don't use are kept.
     #[arg(long)]
     prune: bool,
     /// Show the differences without applying them.
@@ -217,7 +217,8 @@ async fn refuse_logql_at_older_node(client: &Client, languages: &[String]) -> an
 /// different sources.
 async fn only_language(client: &Client, namespace: &str) -> anyhow::Result<Vec<String>> {
     let groups = match client.rules().await {
-        // The role `rules` may delete groups that it can't read. Without a language, the deletion applies to PromQL.
+        // The role `rules` may delete groups without being allowed to read them. Then no language is sent, and the
+        // deletion applies to the PromQL groups.
         Err(error) if error.code() == Some(quorate_proto::ErrorCode::Forbidden) => return Ok(Vec::new()),
         listed => listed?.into_iter(),
     };

@@ -97,7 +97,8 @@ async fn backfill(
                 }
             };
             let present: HashSet<Labels> = samples.iter().map(|sample| sample.labels.clone()).collect();
-            // Without a stale marker, queries would see an ended series for five more minutes.
+            // Write a stale marker for each series that has ended. Otherwise queries would see it for five more
+            // minutes.
             let ended = written.difference(&present).map(|labels| RuleResult {
                 labels: labels.clone(),
                 value: STALE,

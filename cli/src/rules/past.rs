@@ -1,4 +1,5 @@
-//! Evaluates a rule's expression at each tick of a past time range, in pieces of bounded size.
+//! Evaluates a rule's expression at each evaluation time (tick) of a past time range. The range is queried in pieces of
+//! bounded size.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -19,7 +20,8 @@ use crate::connect::{ConnectArgs, parse_duration};
 use crate::print::{self, counted};
 use crate::time::{millis, now_ms, parse_time, show_time};
 
-/// The sample limit of a piece with more than one tick. A histogram counts once for each bucket.
+/// The maximum number of samples in a piece, unless the piece has only one tick. A histogram counts once for each
+/// bucket.
 const MAX_PIECE_SAMPLES: usize = 1_000_000;
 /// The maximum number of ticks in a piece.
 const MAX_PIECE_TICKS: i64 = 2_000;
@@ -89,7 +91,8 @@ impl PastArgs {
         Ok(groups)
     }
 
-    /// Returns the ticks of each group. They are multiples of its interval, so that a second run uses the same ones.
+    /// Returns the ticks of each group. Ticks are multiples of the group's interval, so that a second run uses the same
+    /// times.
     pub(super) fn windows(&self, groups: &[RuleGroup]) -> anyhow::Result<Vec<RangeWindow>> {
         let now_ms = now_ms();
         let end_ms = self.end.unwrap_or(now_ms);
@@ -124,7 +127,7 @@ impl PastArgs {
     }
 }
 
-/// A tick in Unix milliseconds, and the result of the expression then.
+/// A tick in Unix milliseconds, and the result of the expression at that time.
 pub(super) type Tick = (i64, Vec<VectorSample>);
 
 /// The ticks at which a rule failed. As in the cluster, they produce no samples.
@@ -149,7 +152,8 @@ impl Failures {
     }
 }
 
-/// The results of a rule's expression. Pieces grow while they are small, and are halved when they are too large or fail.
+/// Reads the results of a rule's expression piece by piece. While the results are small, each piece covers more ticks
+/// than the last. A piece that is too large or fails is halved.
 pub(super) struct Pieces<'a> {
     client: &'a Client,
     rule: &'a Rule,
@@ -224,7 +228,7 @@ impl<'a> Pieces<'a> {
         window: RangeWindow,
         ticks: i64,
     ) -> Result<Option<(Vec<Tick>, usize)>, ClientError> {
-        // A rule must see what was just written for the rules before it.
+        // Read linearizably, because a rule must see the samples that were just written for the rules before it.
         let options = QueryOptions {
             read: ReadLevel::Linearizable,
             ..QueryOptions::default()

@@ -33,7 +33,7 @@ pub(super) struct ReplayArgs {
     json: bool,
 }
 
-/// What is shown of the periods.
+/// The part of the output that lists the periods in which alerts were pending or firing.
 struct Report {
     json: bool,
     limit: usize,

@@ -27,7 +27,7 @@ use crate::time_range::show_time_ns;
 const LINE_BYTES: usize = 256 << 10;
 /// How many traces are asked for at once.
 const CONCURRENT_TRACES: usize = 8;
-/// The most traces that a node returns for a search.
+/// The maximum number of traces that a node returns for a search. It limits the search at each end of the time range.
 const MAX_TRACES_AT_EDGE: u32 = 2_000;
 
 /// Export traces.
@@ -109,7 +109,7 @@ impl Export {
             let page = self.client.list_trace_ids(&list, self.read).await;
             let mut page = page.map_err(|error| needs_newer_node(error, "export traces"))?;
             page.trace_ids.retain(|id| !at_edges.contains(id));
-            // Traces that are unknown now were deleted or have expired since the search.
+            // Ignore the ids that are unknown now. Those traces were deleted or have expired since the search.
             self.traces(&page.trace_ids).await?;
             is_truncated |= page.truncated_traces > 0;
             list.page_token = page.next_page_token;
@@ -117,8 +117,8 @@ impl Export {
                 break;
             }
         }
-        // This is only a warning, because most traces that were truncated for the query match by their first spans or
-        // not at all.
+        // This is only a warning, because a match is rarely missed: if a very large trace matches at all, its first
+        // spans usually match.
         if is_truncated {
             warn("the query was evaluated on only the first spans of some traces, so matches may be missing");
         }
@@ -130,8 +130,8 @@ impl Export {
         Ok(())
     }
 
-    /// Returns the ids of the matching traces that cross the start or the end of the range, which the pages may lack.
-    /// Also returns the time of an edge at which there were too many traces to find all.
+    /// Returns the ids of the matching traces that cross the start or the end of the range, because the paged listing
+    /// may miss them. If too many traces cross one of these times to find them all, also returns that time.
     async fn at_edges(&self, list: &ListTraceIdsRequest) -> anyhow::Result<(BTreeSet<String>, Option<u64>)> {
         let mut ids = BTreeSet::new();
         let mut crowded_ns = None;

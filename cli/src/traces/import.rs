@@ -17,8 +17,8 @@ use crate::span_batches::warn_of_truncation;
 /// Import spans.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
-    /// Files of OTLP's JSON, as an export or the Collector's file exporter writes it, of the JSON that
-    /// Jaeger's UI downloads, or of Zipkin's JSON. `-` reads stdin.
+    /// The files to import: OTLP's JSON as written by an export or by the Collector's file exporter, JSON downloaded
+    /// from Jaeger's UI, or Zipkin's JSON. `-` reads stdin.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     /// Check the files and count their spans, but store nothing.
@@ -32,12 +32,12 @@ pub struct ImportArgs {
 #[derive(Default)]
 struct Rejected {
     count: u64,
-    /// Where the first is, and what is wrong with it.
+    /// The location of the first invalid span, and what is wrong with it.
     first: Option<String>,
 }
 
 pub(super) async fn run(args: ImportArgs) -> anyhow::Result<()> {
-    // A mistyped name is reported before anything is stored.
+    // Check all paths first, so that a mistyped name is reported before anything is stored.
     for path in args.files.iter().filter(|path| path.as_os_str() != "-") {
         let found = path
             .metadata()

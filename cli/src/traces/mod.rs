@@ -20,8 +20,8 @@ pub enum TracesCommand {
     Metrics(metrics::MetricsArgs),
     /// Draw a trace as a waterfall.
     ///
-    /// Solid bars are on the critical path: the spans that the root span has waited for. Of five or more sibling spans
-    /// with the same service and name, the longest is shown and the others share a row.
+    /// Solid bars are on the critical path: the spans that the root span has waited for. If five or more sibling spans
+    /// have the same service and name, the longest gets its own row and the others share one.
     Show(show::ShowArgs),
     /// Delete whole traces, or the spans that match a query.
     ///
@@ -29,9 +29,10 @@ pub enum TracesCommand {
     Delete(delete::DeleteArgs),
     /// Write whole traces of any size as lines of OTLP's JSON, as the file exporter of the OpenTelemetry Collector does.
     Export(export::ExportArgs),
-    /// Store the spans in files, except those that the tenant has.
+    /// Store the spans in files, except those that the tenant already has.
     ///
-    /// It needs the role admin. The spans add nothing to the metrics from spans. If an import is interrupted, run it again.
+    /// It needs the role admin. Imported spans aren't counted in the metrics from spans. If an import is interrupted,
+    /// run it again.
     Import(import::ImportArgs),
     /// Show or choose the labels and buckets of the tenant's metrics from spans.
     SpanMetrics(span_metrics::SpanMetricsArgs),

@@ -33,7 +33,7 @@ pub struct SearchArgs {
     /// The longest duration of the span.
     #[arg(long, value_parser = parse_duration_ns, value_name = "DURATION")]
     max_duration: Option<u64>,
-    /// The span has failed.
+    /// Match only spans that have failed.
     #[arg(long = "failed", alias = "error")]
     error: bool,
     /// An attribute of the span or of its resource. Can be repeated.
@@ -157,7 +157,8 @@ fn describe(request: &SearchTracesRequest, response: &SearchTracesResponse) -> S
     if response.traces.is_empty() {
         return no_traces(request, response);
     }
-    // Flags such as `--failed` name no attribute, but the spans that they match distinguish traces with the same root.
+    // With flags such as `--failed`, list the matching spans even if they have no attributes to show. They distinguish
+    // traces that have the same root span.
     let has_flags =
         matches!(&request.query, Some(Query::Conditions(all)) if *all != SpanConditions::default());
     let mut rows = table::table(
@@ -194,7 +195,8 @@ fn describe(request: &SearchTracesRequest, response: &SearchTracesResponse) -> S
     )
 }
 
-/// A line for a span set and for each of its spans, if they have attributes. `all_spans` lists the other spans too.
+/// Returns a line for the span set and a line for each of its spans, but only for those that have attributes. With
+/// `all_spans`, spans without attributes are listed too.
 fn matches(set: &FoundSpanSet, all_spans: bool) -> impl Iterator<Item = String> {
     let spans = set
         .spans

@@ -22,7 +22,7 @@ pub struct SpanMetricsArgs {
 enum SpanMetricsCommand {
     /// Show the tenant's settings.
     Show {
-        /// Print them as JSON.
+        /// Print the settings as JSON.
         #[arg(long)]
         json: bool,
         #[command(flatten)]
@@ -41,13 +41,16 @@ enum SpanMetricsCommand {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("change").required(true).multiple(true))]
 struct ChangeArgs {
-    /// The attributes of resources or spans that become further labels, separated by commas. Without a value, none do.
+    /// The attributes of resources or spans that become additional labels, separated by commas. Give the flag without a
+    /// value to add no labels.
     #[arg(long, group = "change", value_name = "KEY", num_args = 0.., value_delimiter = ',')]
     attributes: Option<Vec<String>>,
-    /// The upper bounds of the histograms' buckets, such as 10ms,1s,1m. Without a value, they go from 2ms to 16s.
+    /// The upper bounds of the histograms' buckets, such as 10ms,1s,1m. Give the flag without a value for the default
+    /// buckets, from 2ms to 16s.
     #[arg(long, group = "change", value_name = "DURATION", num_args = 0.., value_delimiter = ',', value_parser = parse_duration)]
     buckets: Option<Vec<Duration>>,
-    /// A span that arrives more than this after its end is stored, and not counted. With 0, all spans are counted.
+    /// A span that arrives more than this long after its end is stored, but not counted in the metrics. With 0, all
+    /// spans are counted.
     #[arg(long, group = "change", value_name = "DURATION", value_parser = parse_age)]
     max_age: Option<Duration>,
 }

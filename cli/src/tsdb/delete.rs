@@ -27,7 +27,7 @@ pub struct DeleteArgs {
     /// Delete only samples at or before this time.
     #[arg(long, value_parser = parse_time, allow_hyphen_values = true, value_name = "TIME")]
     end: Option<i64>,
-    /// Like --start, with a duration before --end, or before now.
+    /// Delete only samples within this duration before --end, or before now.
     #[arg(long, value_parser = parse_duration, value_name = "DURATION", conflicts_with = "start")]
     since: Option<Duration>,
     /// Don't ask for confirmation.
@@ -42,7 +42,7 @@ pub struct DeleteArgs {
 
 pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     for (text, matchers) in args.matches.iter().zip(parse_selectors(&args.matches)?) {
-        // An unset shell variable must not select everything.
+        // Reject an empty selector, so that an unset shell variable can't select everything.
         ensure!(
             !matchers.iter().all(Matcher::matches_empty),
             "--match {text} would match series that lack its labels; if you mean that, add the matcher __name__=~\".+\""
@@ -62,8 +62,8 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
     let mut is_empty = false;
     let count = match client.series(&options).await {
         Ok((series, _)) if series.is_empty() => {
-            // Continue, because the deletion also removes samples that are merely hidden by the retention, which no
-            // query finds.
+            // Only warn, because the deletion also removes samples that are past the retention but still on disk. No
+            // query finds those samples.
             print::warnings(&["no series matches within the retention".to_owned()]);
             is_empty = true;
             None
@@ -72,8 +72,8 @@ pub(super) async fn run(args: DeleteArgs) -> anyhow::Result<()> {
             series.iter().take(MAX_LISTED).for_each(print::note);
             Some(series.len())
         }
-        // Series must be deletable even if they exceed the limits of a query. Any other error will make the deletion
-        // itself fail.
+        // Continue without a count, because series must be deletable even if they exceed the limits of a query. If the
+        // error has another cause, the deletion itself will fail.
         Err(error) => {
             print::warnings(&[format!("the series can't be counted: {error}")]);
             None

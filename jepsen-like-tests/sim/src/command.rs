@@ -17,24 +17,24 @@ use crate::seeds::run_seeds;
 use crate::series::Catalogue;
 use crate::shrink::{arguments, shrink};
 
-/// How long shrinking may take.
+/// The time limit for shrinking a failing run to a smaller one.
 const SHRINK_LIMIT: Duration = Duration::from_secs(60);
 
-/// Simulates the replicated core under faults, seed by seed. Ends with 1 at the first broken rule, and says how
-/// to see it again.
+/// Simulates the replicated core under faults, one run for each seed. Exits with status 1 at the first violated
+/// invariant, and prints how to reproduce it.
 #[derive(Debug, Parser)]
 #[command(name = "sim")]
 struct Arguments {
-    /// One seed.
+    /// Run only this seed.
     #[arg(long, conflicts_with_all = ["seeds", "seconds"])]
     seed: Option<u64>,
-    /// Seeds from the first to below the second: 0..1000.
+    /// Run this range of seeds, such as 0..1000. The end is excluded.
     #[arg(long, value_parser = range)]
     seeds: Option<Range<u64>>,
     /// Run seeds for this long.
     #[arg(long)]
     seconds: Option<f64>,
-    /// Threads.
+    /// The number of threads.
     #[arg(long, default_value_t = 2)]
     threads: usize,
     /// Write the trace of the seed to this file.
@@ -43,23 +43,23 @@ struct Arguments {
     /// Print one JSON object instead of text.
     #[arg(long)]
     json: bool,
-    /// Only these faults of the seed's plan, by number, or `none`.
+    /// Inject only these faults of the seed's plan. Give their numbers, or `none`.
     #[arg(long, requires = "seed", value_parser = numbers)]
     faults: Option<Numbers>,
-    /// Only these clients of the seed's plan, by number, or `none`.
+    /// Run only these clients of the seed's plan. Give their numbers, or `none`.
     #[arg(long, requires = "seed", value_parser = numbers)]
     clients: Option<Numbers>,
-    /// Faults and clients go on for this many milliseconds.
+    /// Inject faults and run clients for this many milliseconds.
     #[arg(long, requires = "seed")]
     for_ms: Option<u64>,
     /// Don't make a failing run smaller.
     #[arg(long)]
     no_shrink: bool,
-    /// Check availability on a network that half works. Seeds below 19 are named cases, those below 403 all cuts of three
-    /// nodes, and the others random cuts of five.
+    /// Check availability on a network in which some links are cut. Seeds below 19 are named cases. The remaining seeds
+    /// below 403 cover all ways to cut the links of three nodes. Higher seeds cut random links of five nodes.
     #[arg(long, conflicts_with_all = ["faults", "clients", "for_ms"])]
     network: bool,
-    /// Simulate a group of spans or, for half of the seeds, of lines in place of the shard.
+    /// Simulate a record group instead of a shard. Half of the seeds store spans, and the other half store lines.
     #[arg(long, conflicts_with = "network")]
     records: bool,
 }
@@ -197,7 +197,7 @@ fn many(arguments: &Arguments) -> anyhow::Result<bool> {
     }
 }
 
-/// Prints a broken rule, and the smallest run found that breaks it.
+/// Prints a violated invariant, and the smallest run that was found to violate it.
 fn report(
     arguments: &Arguments,
     seed: u64,

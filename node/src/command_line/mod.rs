@@ -49,16 +49,18 @@ enum Command {
     RaftLog(offline::raft_log::RaftLogArgs),
     /// Let a restored data directory take part again, if too few other nodes are left.
     ///
-    /// A node stops if its data directory is older than what its peers have seen of it. While the others have a
-    /// majority, don't use this command: move the directory away, and the node is filled again.
+    /// A node stops if its data directory is older than the state that its peers have seen. As long as the other nodes
+    /// have a majority, don't use this command. Move the directory away instead, and the node gets its data from its
+    /// peers.
     ///
-    /// Without a majority, accept the newest of the old directories, and only as many as a majority needs. Start these
-    /// nodes while all nodes with newer data run. Then move the other old directories away, one by one. Writes that no
-    /// running node has are lost.
+    /// Without a majority, accept the old directories, newest first, and only as many as a majority needs. Start these
+    /// nodes while all nodes with newer data are running. Then move the other old directories away, one by one. Writes
+    /// that no running node has are lost.
     ///
-    /// A directory that "may hold the only copy" can't work with the nodes that went on without it. To read it, accept
-    /// it, start it where it reaches no peer, and export with --read local. To let its data win, stop all nodes, accept
-    /// it and start it first. Then restore the images of the others again, and go on as above.
+    /// A directory that "may hold the only copy" can't rejoin the nodes that continued without it. To read its data,
+    /// accept it, start its node where it can't reach any peer, and export with --read local. To return the cluster to
+    /// the directory's state, stop all nodes, accept the directory, and start its node first. Then restore the old
+    /// images of the other nodes again, and continue as above.
     AcceptRollback(offline::rollback::RollbackArgs),
 }
 
@@ -68,7 +70,8 @@ fn workers() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))
 }
 
-/// For `config check`: fails if a node would refuse the data directory as another node's or another cluster's.
+/// For `config check`: fails if the node would refuse the data directory because it belongs to another node or another
+/// cluster.
 fn check_data(config: &Config, certified: Option<&str>) -> anyhow::Result<()> {
     let dir = &config.data_dir;
     let identity = match Identity::read(dir, config.node_id) {

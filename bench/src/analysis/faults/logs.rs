@@ -9,7 +9,7 @@ use super::{Injection, run_all};
 use crate::analysis::ranking::rank_or_none;
 use crate::analysis::report::{self, row};
 
-/// To meet the bar, the cause must be among this many top patterns in four of five faults.
+/// The benchmark meets its target if the cause is among this many top patterns in four of five faults.
 const FIRST: usize = 3;
 
 #[derive(Debug, clap::Args)]
@@ -17,7 +17,7 @@ const FIRST: usize = 3;
 pub(in crate::analysis) struct Args {
     #[command(flatten)]
     run: super::Args,
-    /// Inject the faults that the ranking was developed with, not the judged ones.
+    /// Inject the faults that the ranking was developed with, instead of those that it is evaluated on.
     #[arg(long)]
     practice: bool,
 }

@@ -27,7 +27,7 @@ use crate::random::Random;
 use crate::servers::{Product, Running};
 use crate::tenant::Tenant;
 
-/// How long an alert may take to fire, or an earlier one to end.
+/// How long to wait for an alert to fire, or for an earlier alert to resolve.
 const ALERT_TIMEOUT: Duration = Duration::from_secs(60);
 const TICK: Duration = Duration::from_secs(1);
 /// The chance of a harmless change in each tick.
@@ -49,11 +49,12 @@ enum Injection {
     Toggle(Switch),
     Kill,
     RemoveData,
-    /// The one in `causes` with the name of the fault. The node gets the lines of the services.
+    /// Activates the entry of `causes` that has the same name as the fault. The services' log lines are sent to the
+    /// node.
     Cause,
 }
 
-/// The name, the culprit, and what is done to it.
+/// A fault: its name, the service that causes it (the culprit), and what is done to that service.
 type Fault = (&'static str, &'static str, Injection);
 
 const FAULTS: [Fault; 10] = [
@@ -82,7 +83,7 @@ pub(super) struct Args {
     /// How long the application runs before its fault, in seconds.
     #[arg(long, default_value_t = 110)]
     healthy_seconds: u64,
-    /// How long after an alert has fired it is diagnosed, in seconds.
+    /// The time from when an alert fires until it is diagnosed, in seconds.
     #[arg(long, default_value_t = 0)]
     delay_seconds: u64,
     /// The seed of the load and of the harmless changes.
@@ -153,7 +154,8 @@ impl Experiment {
         Ok(())
     }
 
-    /// Changes something in a service other than the culprit, whose series must not change for another reason.
+    /// Makes a harmless change to a random service. The culprit is never chosen, because only the fault may change its
+    /// series.
     fn change_harmlessly(&mut self) -> Result<()> {
         let others = self.others();
         let switch = *self
@@ -198,7 +200,7 @@ impl Experiment {
             is_calm.is_some(),
             "{name}: an alert is active without the fault; the machine is too busy"
         );
-        // One harmless change comes at the worst time.
+        // Make one harmless change at the same time as the fault, when it is most likely to mislead the diagnosis.
         self.change_harmlessly()?;
         match injection {
             Injection::Toggle(switch) => self.shop.toggle(culprit, switch)?,
@@ -232,7 +234,7 @@ impl Experiment {
             }),
             ..Trial::default()
         };
-        // A crashed service has few series now, so they are counted before the fault.
+        // Count the series as of just before the fault, because a service that has crashed has few series now.
         let before_s = now_ms() / 1_000 - injected.elapsed().as_secs() as i64 - 2;
         for (labels, count) in queries::instant(&self.tenant, r#"count by (job) ({job!=""})"#, before_s)? {
             trial.series += count as usize;

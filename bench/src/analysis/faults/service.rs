@@ -44,13 +44,13 @@ pub(super) const SERVICES: [&str; 10] = [
     "orders",
     "frontend",
 ];
-/// The products that most visitors look at. The cache starts with them.
+/// The number of popular products, which most visitors look at. They are in the cache from the start.
 const POPULAR: u64 = 200;
 const MAX_OPEN_FILES: u64 = 96;
 const IMPORTERS_IN_A_SURGE: usize = 24;
 const JOB_PERIOD: Duration = Duration::from_secs(30);
 
-/// What can be switched on in a running service.
+/// A behaviour that can be switched on in a running service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, clap::ValueEnum)]
 pub(super) enum Switch {
     SlowBank,
@@ -61,23 +61,23 @@ pub(super) enum Switch {
     LeakFiles,
     Surge,
     StallQueue,
-    /// Harmless: it logs each request at length, or stops doing so.
+    /// Harmless: the service logs each request in detail.
     Verbose,
-    /// Harmless: it takes a few megabytes, or frees them.
+    /// Harmless: the service allocates a few megabytes, and frees them when this is switched off.
     Buffers,
-    /// Harmless: it writes a file in the background, or stops doing so.
+    /// Harmless: the service writes a file in the background.
     Backup,
-    /// Harmless: it logs what it would at a new start.
+    /// Harmless: the service logs its startup messages again, as after a deployment.
     Deploy,
 }
 
 #[derive(Debug, clap::Args)]
 pub(in crate::analysis) struct Args {
     name: String,
-    /// The folder of its files.
+    /// The folder for the service's files.
     folder: PathBuf,
     seed: u64,
-    /// The services that it may call, as `NAME=ADDRESS`.
+    /// The services that this service may call, as `NAME=ADDRESS`.
     peers: Vec<String>,
 }
 
@@ -92,15 +92,16 @@ struct Service {
     log: File,
     logger: Logger,
     cause: Shared<Option<Cause>>,
-    /// The workers of the database, the pool of `orders`, or the queue of the mailer.
+    /// The service's limited resource: workers for the database, pooled connections for `orders`, and queue entries for
+    /// the mailer.
     slots: Slots,
     /// The entries of the cache, or the stock of the inventory.
     table: Shared<HashMap<String, String>>,
     leaked: Shared<Vec<File>>,
 }
 
-/// Prints the service's address. Then it toggles the switches and activates the causes that are named on standard
-/// input, until that is closed.
+/// Runs a service, and prints its address. Until standard input is closed, it reads the names of switches to toggle and
+/// of causes to activate from there.
 pub(in crate::analysis) fn run(args: &Args) -> anyhow::Result<()> {
     setrlimit(
         Resource::Nofile,
@@ -204,7 +205,8 @@ impl Service {
         *self.cause.lock() = Some(cause);
     }
 
-    /// Applies the effect of the active cause to most requests. Callers don't learn the cause.
+    /// If a cause is active, makes about 70 % of the requests fail or slow down. The response doesn't reveal the cause
+    /// to the caller.
     fn suffer(&self) -> Result<()> {
         let usual =
             causes::all().filter(|cause| cause.culprit == self.name && cause.logged == Logged::MoreOften);

@@ -1,4 +1,4 @@
-//! What the archive costs and saves, each figure beside its bar.
+//! Measures what the archive costs and saves, and prints each figure next to its target.
 
 mod node;
 mod outage;
@@ -42,17 +42,18 @@ pub(super) struct Args {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 enum Part {
-    /// The samples and queries of `bench quarter`: archived, restored into more shards, without their store, and moved.
+    /// Run the queries of `bench quarter` after archiving, after a restore into more shards, while the store is down,
+    /// and after a move.
     Samples,
-    /// The samples of `bench year`: a query over all days, and the memory and start time.
+    /// Measure a query over all days of `bench year`, and the node's memory and startup time.
     Year,
     /// The spans, lines and searches of `bench traces` and `bench logs`.
     Records,
 }
 
-/// What a part works with.
+/// The inputs that each part of the benchmark gets.
 struct Setup<'a> {
-    /// `quorate`.
+    /// The path of the `quorate` program.
     program: &'a Path,
     /// An empty directory.
     directory: &'a Path,
@@ -94,7 +95,8 @@ pub(super) fn run(args: &Args) -> Result<()> {
             Part::Records => ("records", records::measure(&args.records, &setup, &mut report)),
         };
         eprintln!("the part {name} has taken {:.0?}", began.elapsed());
-        // The figures so far took minutes to get, and the other parts don't depend on this one.
+        // Note a failure and continue. The figures so far took minutes to measure, and the other parts don't depend on
+        // this one.
         report.note_failure(result);
         println!("{}", report.show(name));
         problems.extend(report.problems.iter().map(|problem| format!("{name}: {problem}")));

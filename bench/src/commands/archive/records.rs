@@ -24,9 +24,10 @@ use crate::spans::{REQUEST_SPANS, TRACE_SPANS, Traces};
 
 const SIGNALS: [&str; 2] = ["spans", "lines"];
 const LOCAL_RETENTION: Duration = Duration::from_secs(1);
-/// The fingerprints of requests stay local, and are less than this share of an archived batch.
+/// The maximum share of an archived batch that may stay on the local disk. Only the fingerprints of requests should
+/// remain there.
 const MAX_LOCAL_SHARE: f64 = 0.05;
-/// The repeats of the benchmarks whose ids are looked up: one early, one in the middle and one late.
+/// The repetitions of the two benchmarks' reads whose ids are looked up: an early one, a middle one and a late one.
 const LOOKUPS: [u64; 3] = [1, 5, 10];
 const MAX_LOOKUP_S: f64 = 2.0;
 const MAX_READ_PERCENT: f64 = 2.0;
@@ -35,21 +36,22 @@ const PRODUCT: Product = Product::QuorateServer;
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "The part records")]
 pub(super) struct RecordsArgs {
-    /// The spans of all batches. A batch of less than 8 MiB is joined with others, which a day is not. With --quick: 450000.
+    /// The total number of spans in all batches. Unlike a real day, a batch of less than 8 MiB is merged with other
+    /// batches. With --quick: 450000.
     #[arg(
         long,
         default_value_t = 10_500_000,
         default_value_if("quick", "true", "450000")
     )]
     spans: u64,
-    /// The lines of all batches. With --quick: 900000.
+    /// The total number of lines in all batches. With --quick: 900000.
     #[arg(
         long,
         default_value_t = 13_500_000,
         default_value_if("quick", "true", "900000")
     )]
     lines: u64,
-    /// The batches, each of which is flushed and archived on its own, as a day would be.
+    /// The number of batches. Each is flushed and archived on its own, as a day would be.
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=1_000))]
     batches: u64,
 }
@@ -73,7 +75,7 @@ impl RecordsArgs {
     }
 }
 
-/// What is stored, and so what can be asked.
+/// The spans and lines that are stored, and from which the queries are derived.
 struct Load<'a> {
     traces: Traces,
     lines: Reader<'a>,
@@ -157,11 +159,11 @@ pub(super) fn measure(args: &RecordsArgs, setup: &Setup<'_>, report: &mut Report
     Ok(())
 }
 
-/// Looks for the id of a repeat.
+/// A function that looks up the id that belongs to one repetition of a read.
 type Lookup<'a> = &'a dyn Fn(&Running, u64) -> Result<Named>;
 
 impl Load<'_> {
-    /// Sends each batch to both nodes, and waits until the first has archived it.
+    /// Sends each batch to both nodes, and waits until `member` has archived it.
     fn store(
         &self,
         args: &RecordsArgs,
@@ -255,7 +257,8 @@ impl Load<'_> {
         let mut spans = Matrix::new();
         for trace in json["data"].as_array().context("the response has no traces")? {
             for span in trace["spans"].as_array().context("a trace has no spans")? {
-                // The names of the processes follow from the order of the spans, which is not defined.
+                // Replace the process id with the process itself. The ids depend on the order of the spans, which is
+                // not defined.
                 let mut span = span.clone();
                 let process = span["processID"].as_str().context("a span has no process")?;
                 span["processID"] = trace["processes"][process].clone();

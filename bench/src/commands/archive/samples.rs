@@ -28,13 +28,13 @@ const SHARDS_AFTER_SPLIT: u32 = 32;
 const LOCAL_SLACK: f64 = 0.05;
 /// The largest allowed size of the store, the restored node and the target of a move, as a multiple of one local copy.
 const MAX_SIZE_RATIO: f64 = 1.1;
-/// The longest range of a selector, which is also how far an instant one looks back.
+/// The longest range of a range selector, which is also the lookback of an instant selector.
 const LOOKBACK_S: i64 = 300;
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "The part samples")]
 pub(super) struct SamplesArgs {
-    /// Services, each with five pods of 30 series at a time. With --quick: 4.
+    /// The number of services. Each has five pods at a time, with 30 series each. With --quick: 4.
     #[arg(long, default_value_t = 20, default_value_if("quick", "true", "4"), value_parser = clap::value_parser!(u32).range(1..))]
     services: u32,
     /// Days of samples, two minutes apart.
@@ -43,13 +43,13 @@ pub(super) struct SamplesArgs {
     /// The local retention, in days.
     #[arg(long, default_value_t = 35, value_parser = clap::value_parser!(u32).range(1..))]
     local_days: u32,
-    /// How often a query runs, after one run to warm up. A slow one runs less often. With --quick: 3.
+    /// How many times each query runs, after one run to warm up. Slow queries run fewer times. With --quick: 3.
     #[arg(long, default_value_t = 15, default_value_if("quick", "true", "3"), value_parser = clap::value_parser!(u32).range(1..))]
     times: u32,
     /// How long the store is down. With --quick: 20.
     #[arg(long, default_value_t = 600, default_value_if("quick", "true", "20"))]
     down_seconds: u64,
-    /// A program of VictoriaMetrics to compare the warm queries with.
+    /// The path of a VictoriaMetrics program, to compare with the queries that have a warm cache.
     #[arg(long, value_name = "PATH")]
     peer: Option<PathBuf>,
 }
@@ -64,7 +64,7 @@ impl SamplesArgs {
     }
 }
 
-/// The steps share this.
+/// The state that the steps of the benchmark share.
 struct Run<'a> {
     args: &'a SamplesArgs,
     setup: &'a Setup<'a>,
@@ -72,12 +72,12 @@ struct Run<'a> {
     questions: Vec<Question>,
     /// The answers before anything was archived.
     expected: Vec<Named>,
-    /// The objects with archived samples, of which queries read ranges. The directories of days are read whole, and a
-    /// restore needs those to check that all objects exist.
+    /// The paths of the objects with archived samples, from which queries read byte ranges. The directory objects of
+    /// days are not included: they are read whole, and a restore needs them to check that all objects exist.
     archived_paths: BTreeSet<String>,
 }
 
-/// A query with an empty cache.
+/// The measurements of a query that runs with an empty cache.
 struct Cold {
     ms: f64,
     requests: Option<u64>,
@@ -115,7 +115,7 @@ pub(super) fn measure(args: &SamplesArgs, setup: &Setup<'_>, report: &mut Report
     run.archive(&mut member, report)?;
     let cold = run.ask_cold(&mut member, report)?;
     run.ask_warm(&member, peer, (&before_ms, &cold), report)?;
-    // The later steps don't depend on this one.
+    // A failure is only noted, because the later steps don't depend on this one.
     let split = run.split(&member, report);
     report.note_failure(split);
     let recent = &run.questions[0];
@@ -166,14 +166,15 @@ impl Run<'_> {
         self.questions.iter().map(time).collect()
     }
 
-    /// The bytes of archived objects among these reads.
+    /// Returns how many bytes `traffic` has read from objects with archived samples.
     fn archived_bytes_in(&self, traffic: Option<&Traffic>) -> Option<f64> {
         let reads = traffic?.read_by_path.iter();
         let archived = reads.filter(|(path, _)| self.archived_paths.contains(*path));
         Some(archived.map(|(_, bytes)| bytes).sum::<u64>() as f64)
     }
 
-    /// Makes a backup as a schedule would have, archives, and compares the sizes.
+    /// Makes a backup, as a schedule would have done by now. Then archives the old days, and compares the sizes before
+    /// and after.
     fn archive(&self, member: &mut Member<'_>, report: &mut Report) -> Result<()> {
         const UPLOADED: &str = "quorate_backup_uploaded_bytes_total";
         self.store.without_delay(|| member.node.run("backup create"))?;
@@ -208,8 +209,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Returns the size of a new backup. The garbage collector waits for a day, so this copies that backup alone to an
-    /// empty directory.
+    /// Makes a backup and returns its size. The store's own size can't be used, because garbage collection waits for a
+    /// day. So this copies the new backup alone to an empty directory.
     fn newest_backup_bytes(&self, member: &Member<'_>) -> Result<u64> {
         member.node.run("backup create")?;
         let run = |line: &str, more: &[&str]| {
@@ -280,8 +281,8 @@ impl Run<'_> {
         Ok(all)
     }
 
-    /// Prints the times of all queries. With a warm cache, a query must keep up with the peer, or with its own time
-    /// before archiving.
+    /// Runs the queries with a warm cache, and prints all times. Each query must keep up with the slower of two times:
+    /// the peer's, and its own before archiving.
     fn ask_warm(
         &self,
         member: &Member<'_>,

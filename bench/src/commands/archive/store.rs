@@ -14,7 +14,7 @@ pub(super) struct StoreArgs {
     /// The program of MinIO. Without it, the store is a directory, whose requests are neither delayed nor counted.
     #[arg(long, value_name = "PATH")]
     pub(super) minio: Option<PathBuf>,
-    /// What the proxy in front of MinIO adds to each request.
+    /// The delay that the proxy in front of MinIO adds to each request, in milliseconds.
     #[arg(long, default_value_t = 30, requires = "minio")]
     delay_ms: u64,
 }
@@ -30,9 +30,9 @@ impl StoreArgs {
 }
 
 pub(super) struct Store {
-    /// What `store.url` and `restore_from` take.
+    /// The store's URL, as the value for `store.url` and `restore_from`.
     pub(super) url: String,
-    /// The other flags that a node or a command needs for it.
+    /// The other flags that a node or a command needs to use the store.
     pub(super) flags: Vec<String>,
     delay: Duration,
     bucket: Option<(Proxy, S3Server)>,

@@ -25,16 +25,18 @@ const MAX_GROWTH: f64 = 1.2;
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "The part year")]
 pub(super) struct YearArgs {
-    /// Series that live at a time, rounded up to pods of 30. They are replaced daily. With --quick: 3000.
+    /// The number of series that are active at a time, rounded up to pods of 30 series. They are replaced daily. With
+    /// --quick: 3000.
     #[arg(long, default_value_t = 24_000, default_value_if("quick", "true", "3000"), value_parser = clap::value_parser!(u32).range(1..))]
     series: u32,
-    /// Days of the year. A second node has a tenth of its archived days.
+    /// The number of days that make up the year. For comparison, a second node has a tenth as many archived days.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(20..i64::from(RETENTION_DAYS)))]
     year_days: u32,
     /// Samples of each series.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=24))]
     samples_per_day: u32,
-    /// Orderly restarts, of which the median counts. The memory of one node varies by a quarter between them.
+    /// The number of graceful restarts. The median is reported, because a node's memory varies by a quarter between
+    /// restarts.
     #[arg(long, default_value_t = 21, value_parser = clap::value_parser!(u32).range(1..))]
     restarts: u32,
 }

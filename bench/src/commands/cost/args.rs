@@ -14,10 +14,11 @@ use crate::servers::{DataArgs, Product, check_program};
 pub(crate) const INTERVAL: Duration = Duration::from_secs(15);
 pub(crate) const INTERVAL_MS: i64 = INTERVAL.as_millis() as i64;
 
-/// The intervals in the default `flush.interval` of 15 minutes, within which each shard is flushed once.
+/// The number of scrape intervals in the default `flush.interval` of 15 minutes. Each shard is flushed once in that
+/// time.
 pub(crate) const FLUSH_INTERVALS: u32 = 60;
 
-/// What most loads measure unless `--products` is given.
+/// The products that most loads measure unless `--products` is given.
 pub(crate) const USUAL_PRODUCTS: [Product; 3] =
     [Product::Quorate, Product::VictoriaMetrics, Product::Prometheus];
 
@@ -26,7 +27,7 @@ pub(crate) const USUAL_PRODUCTS: [Product; 3] =
 pub(crate) enum Kind {
     /// 100,000 known series get a sample every 15 s, in requests of 500.
     Paced,
-    /// The same with 1,000,000 series, in requests of 2,000.
+    /// 1,000,000 known series get a sample every 15 s, in requests of 2,000.
     PacedMany,
     /// 100,000 series in requests of 500 that each mix 50 targets, for clusters of 8 and of 32 shards.
     Mixed,
@@ -37,11 +38,11 @@ pub(crate) enum Kind {
     Scrape,
     /// A new cluster gets no requests.
     Idle,
-    /// An hour of real exporters' pages for 50 hosts, at rest on disk.
+    /// The size on disk of an hour of real exporters' pages for 50 hosts, once the server is idle.
     Disk,
     /// At full speed: 100,000 series, 100 scrapes.
     Steady,
-    /// The same, every series with timestamps of its own.
+    /// Like steady, but every series has its own timestamps.
     Stamps,
     /// At full speed: 1,000,000 series, 10 scrapes, so mostly new series.
     Many,
@@ -64,27 +65,27 @@ pub(crate) struct Args {
     /// full speed add quorate-tls.
     #[arg(long, value_enum, value_delimiter = ',')]
     products: Vec<Product>,
-    /// How often each load but disk is run. The medians of the runs' ratios follow.
+    /// How many times each load except disk is run. The medians of the runs' ratios are printed at the end.
     #[arg(long, default_value = "1")]
     pub(crate) runs: NonZero<usize>,
     /// Run all products at the same time under the paced, scrape and idle loads.
     #[arg(long)]
     pub(crate) together: bool,
-    /// Measure one interval instead of four, put less on disk, and at full speed skip the measurements of idle servers and
-    /// at half of the rate.
+    /// Measure one interval instead of four, and write less data in the disk load. The loads at full speed also skip
+    /// their measurements of idle servers and at half the rate.
     #[arg(long)]
     pub(crate) quick: bool,
     /// How long the paced, mixed, sender, scrape and idle loads are measured, rounded up to intervals of 15 s. Default: 60, and
     /// 900 for sender.
     #[arg(long)]
     seconds: Option<NonZero<u32>>,
-    /// Active series of remote write, instead of the load's default.
+    /// The number of active series that are sent by remote write, instead of the load's default.
     #[arg(long)]
     pub(crate) series: Option<NonZero<usize>>,
-    /// Samples of each series at full speed and for disk, instead of the load's default.
+    /// The number of samples per series in the disk load and the loads at full speed, instead of the load's default.
     #[arg(long)]
     pub(crate) scrapes: Option<NonZero<u32>>,
-    /// Samples of a request. Default: 2,000, but 500 for paced and mixed, and 10,000 for vmagent.
+    /// The number of samples per request. Default: 2,000, but 500 for paced and mixed, and 10,000 for vmagent.
     #[arg(long)]
     pub(crate) batch: Option<NonZero<usize>>,
     /// Concurrent connections. Default: 6 for the paced loads, 4 for mixed, and 2 at full speed.
@@ -97,22 +98,23 @@ pub(crate) struct Args {
     /// Let Quorate evaluate its standard rules under the paced loads. The other products evaluate none.
     #[arg(long)]
     pub(crate) rules: bool,
-    /// Hosts of scrape and disk, instead of the load's default.
+    /// The number of hosts in the scrape and disk loads, instead of the load's default.
     #[arg(long)]
     pub(crate) hosts: Option<NonZero<usize>>,
     /// The numbers of shards. Default: 8,128 for idle, and 8,32 for mixed.
     #[arg(long, value_delimiter = ',')]
     shards: Vec<NonZero<u32>>,
-    /// Kill one of the three nodes before idle is measured.
+    /// Kill one of the three nodes before the idle load is measured.
     #[arg(long)]
     pub(crate) one_down: bool,
-    /// The program of vmagent. The sender load then runs a second time, with it in place of Prometheus.
+    /// The path of vmagent. The sender load then runs a second time, with vmagent as the sender instead of Prometheus.
     #[arg(long, value_name = "PATH")]
     vmagent: Option<PathBuf>,
     /// Run the sender load only with vmagent.
     #[arg(long, requires = "vmagent")]
     only_vmagent: bool,
-    /// The time between two pages that disk records, in milliseconds. With 15000, counters grow as they really do.
+    /// The time between two pages that the disk load records, in milliseconds. With 15000, counters grow at their real
+    /// rate.
     #[arg(long, default_value_t = 250)]
     pub(crate) record_ms: u32,
     #[command(flatten)]

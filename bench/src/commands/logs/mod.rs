@@ -1,4 +1,4 @@
-//! What log lines cost a cluster, and how long it takes to find them, beside VictoriaLogs and Loki.
+//! Measures what log lines cost a cluster and how long it takes to find them, compared with VictoriaLogs and Loki.
 
 pub(super) mod reads;
 
@@ -25,9 +25,9 @@ const LINES: Signal = Signal {
     prepare: |_| Ok(()),
 };
 const PUSH_PATH: &str = "/loki/api/v1/push";
-/// Lines are longer than this on average, so the requests that are prepared for a rate don't run out.
+/// A lower bound on the mean length of a line. It is used to prepare enough requests to sustain a given rate.
 const MIN_LINE_BYTES: f64 = 160.0;
-/// The size in zstd is taken from at most this many generated lines.
+/// The maximum number of generated lines that are compressed to estimate their size in zstd.
 const ZSTD_LINES: u64 = 500_000;
 /// The idle time to wait for after storing a single file. It is short, because one file leaves little to compact.
 const FILE_QUIET: Duration = Duration::from_millis(300);
@@ -35,7 +35,7 @@ const FILE_QUIET: Duration = Duration::from_millis(300);
 /// Measure how log lines delay writes of samples, what they cost, and how long reads of them take.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// The generated lines of one hour that are stored and searched.
+    /// The number of generated lines that are stored and searched. They cover one hour.
     #[arg(long, default_value_t = 3_000_000)]
     lines: u64,
     /// The seed of the generated lines.
@@ -73,7 +73,7 @@ struct FileBytes {
     lines: u64,
     text: f64,
     zstd: f64,
-    /// In Quorate, and in the peer.
+    /// The stored bytes per line in Quorate, and then in the peer.
     stored: Vec<f64>,
 }
 
@@ -217,7 +217,8 @@ fn start(args: &Args, (product, program): (Product, &Path), directory: &Path) ->
 
 /// Sends the lines. Each request is built only when it is due, so that memory doesn't limit the number of lines.
 fn send(args: &Args, (product, running): (Product, &Running), source: &dyn Source) -> Result<()> {
-    // Loki is asked only about one service, and storing the others would take most of a run.
+    // Send Loki the lines of only one service. It is queried only about that service, and storing the other services'
+    // lines would take most of a run.
     let is_sent = |stream: &str| product != Product::Loki || stream.contains(JSON_SERVICE);
     let urls = args.shared.connections(&push_urls(product, running));
     batches::send(|number| source.request(number, &is_sent), &urls, None).map(drop)
@@ -254,7 +255,7 @@ fn measure_cost<T>(
     let mut cost = Cost::of_storing((product, start()?), source.count(), send, |_| Ok(()))?;
     let running = start()?;
     cost.bytes_per_record_and_copy = bytes_at_rest((product, &running), source.count(), QUIET)?;
-    // These figures took minutes to get.
+    // Print the costs even if a read fails, because they took minutes to measure.
     let read =
         read(&running).inspect_err(|_| records::print_costs(&LINES, &[], std::slice::from_ref(&cost)))?;
     running.stop()?;
@@ -315,7 +316,7 @@ fn measure_file(args: &Args, path: &Path, start_ns: u64) -> Result<FileBytes> {
         let running = start(args, (product, &program), directory.path())?;
         bytes_at_rest((product, &running), source.count(), FILE_QUIET)
     };
-    // One node stores the same bytes as each of three, and starts sooner.
+    // Use a single node. It stores the same bytes as each node of a cluster of three, and starts faster.
     let stored = programs(args, Product::QuorateAlone)?.into_iter().map(store);
     Ok(FileBytes {
         file: path.file_name().unwrap_or_default().display().to_string(),

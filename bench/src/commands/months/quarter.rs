@@ -16,16 +16,17 @@ use crate::servers::{DataArgs, Product, Running, until};
 use crate::table;
 
 const INTERVAL_MS: i64 = 120_000;
-/// A pod lives for four hours.
+/// The number of scrapes in a pod's lifetime of four hours.
 const LIFE_SCRAPES: u32 = 120;
-/// A request covers an hour.
+/// The number of scrapes in a request, which covers an hour.
 const SCRAPES_PER_REQUEST: u32 = 30;
 pub(crate) const RETENTION: &str = "100d";
-/// In fast motion, the usual 15 minutes would leave all days unflushed.
+/// The flush interval. The days are written much faster than real time, so the default of 15 minutes would leave all of
+/// them unflushed.
 const FLUSH_INTERVAL: &str = "20s";
 /// The file that describes the data of a kept folder. It is written once the servers have all samples.
 const CHURN_FILE: &str = "churn.json";
-/// How long VictoriaMetrics may take to show what it acknowledged.
+/// How long to wait for VictoriaMetrics to make acknowledged samples visible to queries.
 const VISIBLE: Duration = Duration::from_secs(300);
 /// With these flags, VictoriaMetrics caches no results, looks back as far as Prometheus, and refuses none of the
 /// queries.
@@ -40,7 +41,7 @@ const PEER_FLAGS: [&str; 6] = [
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Services, each with five pods of 30 series at a time.
+    /// The number of services. Each has five pods at a time, with 30 series each.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     services: u32,
     /// Days of samples, two minutes apart.
@@ -49,7 +50,7 @@ pub(crate) struct Args {
     /// The program of VictoriaMetrics. Default: Debian's.
     #[arg(long, value_name = "PATH")]
     peer: Option<PathBuf>,
-    /// How often a query runs, after one run to warm up. A slow one runs less often.
+    /// How many times each query runs, after one run to warm up. Slow queries run fewer times.
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u32).range(1..))]
     times: u32,
     /// Run only the queries whose line in the table begins or ends with this, such as "CPU" or "1 h".
@@ -61,10 +62,10 @@ pub(crate) struct Args {
     /// Write into this new folder, and keep it. No series are deleted.
     #[arg(long, value_name = "DIR", group = "kept", conflicts_with = "dir")]
     keep: Option<PathBuf>,
-    /// Write nothing, and ask the queries of a folder that --keep has left. No series are deleted.
+    /// Write nothing, and run the queries on a folder that --keep has left. No series are deleted.
     #[arg(long, value_name = "DIR", group = "kept", conflicts_with_all = ["dir", "services", "days"])]
     reuse: Option<PathBuf>,
-    /// Measure the deletion in a kept folder too, which can't be used again then.
+    /// Measure the deletion even in a kept folder. The folder can't be reused afterwards.
     #[arg(long, requires = "kept")]
     delete: bool,
     /// Print the node's process id and the URLs of the queries.
@@ -77,7 +78,7 @@ pub(crate) struct Args {
     data: DataArgs,
 }
 
-/// Memory is anonymous resident memory.
+/// The resources that a server uses. All memory figures are anonymous resident memory.
 #[derive(Debug)]
 struct Cost {
     what: &'static str,

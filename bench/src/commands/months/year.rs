@@ -1,4 +1,5 @@
-//! One target whose series are replaced daily: a node must not grow with the series that have ended.
+//! Checks that a node's memory and restart time don't grow with the number of ended series. The load is one target
+//! whose series are replaced daily.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -18,22 +19,22 @@ const MAX_RATIO: f64 = 1.5;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Series that live at a time, rounded up to pods of 30.
+    /// The number of series that are active at a time, rounded up to pods of 30 series.
     #[arg(long, default_value_t = 24_000, value_parser = clap::value_parser!(u32).range(1..))]
     series: u32,
-    /// Days of the year.
+    /// The number of days that make up the year.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..i64::from(RETENTION_DAYS)))]
     days: u32,
-    /// Days of the month that it is compared with.
+    /// The number of days in the month that the year is compared with.
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
     month_days: u32,
     /// Samples of each series.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=5_760))]
     samples_per_day: u32,
-    /// Samples that a request has of each series.
+    /// The number of samples per series in each request.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100))]
     scrapes_per_request: u32,
-    /// Orderly restarts, of which the median counts.
+    /// The number of graceful restarts. The median is reported.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
     restarts: u32,
     /// How long the node must have been idle to count as at rest, in seconds.
@@ -49,7 +50,8 @@ struct Run {
     series: usize,
     /// A separate node with a month of data that ends today.
     month: State,
-    /// The year's node after as many days as the month has. None of its series is active then.
+    /// The node that gets a year of data, measured after its first month. That month is long past, so none of its
+    /// series is active.
     early: State,
     year: State,
 }
@@ -59,7 +61,7 @@ struct Run {
 struct State {
     days: u32,
     refusals: Refusals,
-    /// Series of the first and the last day that are missing after the restarts.
+    /// The number of series from the first and the last day that are missing after the restarts.
     missing_series: f64,
     written_mib: f64,
     at_rest_mib: f64,
@@ -113,7 +115,7 @@ pub(crate) fn up_to_now(series: u32, days: u32, samples_per_day: u32) -> Churn {
     }
 }
 
-/// Writes to a new node, and examines it after each of these days. The last of them ends now.
+/// Writes a history that ends now to a new node. `days` lists the numbers of days after which the node is measured.
 fn play<const N: usize>(args: &Args, days: [u32; N]) -> Result<[State; N]> {
     let churn = Churn {
         scrapes_per_request: args.scrapes_per_request,
@@ -156,7 +158,7 @@ fn start(directory: &Path) -> Result<(Running, f64)> {
     Ok((node, began.elapsed().as_secs_f64() * 1e3))
 }
 
-/// Measures a node that has just been written to, and leaves it stopped.
+/// Measures a node right after its samples were written, and leaves it stopped.
 fn examine(node: Running, directory: &Path, args: &Args, days: u32, refusals: Refusals) -> Result<State> {
     let written_mib = mebibytes(node.anonymous_memory_bytes()?);
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;

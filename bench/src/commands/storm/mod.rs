@@ -1,5 +1,6 @@
-//! A storm of alerts: all begin in one tick, and the leader of the rules is killed while they are delivered. Meanwhile
-//! a second tenant's alerts begin again and again, and both tenants make silences and delete rules.
+//! Measures a storm of alerts. All alerts begin in the same evaluation (the tick), and the leader of the rules group is
+//! killed while they are delivered. Meanwhile a second tenant's alerts fire repeatedly, and both tenants create
+//! silences and delete rules.
 
 mod probes;
 mod report;
@@ -15,28 +16,30 @@ const MAX_ALERTS: u64 = 100_000;
 /// Measure a storm of alerts on three nodes. It fails if alerts are missing, but never for being slow.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// Alerts that begin in one tick. Beyond `alerting.max_alerts`, their rule has to fail alone.
+    /// The number of alerts that begin in one evaluation (the tick). If it exceeds `alerting.max_alerts`, their rule
+    /// must fail without affecting other rules.
     #[arg(long, default_value_t = 100_000)]
     alerts: u64,
-    /// How they are grouped into notifications.
+    /// How the alerts are grouped into notifications.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "one,each")]
     grouping: Vec<Grouping>,
-    /// When the leader is killed. Default: `tick` and `sending` for one group, `half` for groups of one.
+    /// When the leader is killed. Default: `tick` and `sending` if all alerts are in one group, and `half` if each
+    /// alert has its own group.
     #[arg(long, value_enum, value_delimiter = ',')]
     kill: Vec<Kill>,
     /// The same as `--kill never`.
     #[arg(long, conflicts_with = "kill")]
     no_kill: bool,
-    /// How long after the tick `--kill tick` kills, in milliseconds.
+    /// With `--kill tick`, the time from the tick until the leader is killed, in milliseconds.
     #[arg(long, default_value_t = 700)]
     kill_after_ms: u32,
     /// How often the rule of the storm is evaluated, in seconds.
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u32).range(3..))]
     interval: u32,
-    /// How long after the tick alerts count as missing, in seconds.
+    /// Alerts that aren't delivered within this many seconds after the tick count as missing.
     #[arg(long, default_value_t = 180)]
     timeout: u32,
-    /// Another `alerting.max_alerts` for the nodes.
+    /// Override `alerting.max_alerts` on the nodes.
     #[arg(long)]
     max_alerts: Option<u64>,
     #[command(flatten)]
@@ -59,7 +62,7 @@ enum Kill {
     Sending,
     /// After half of the alerts were delivered.
     Half,
-    /// All nodes stay.
+    /// No node is killed.
     Never,
 }
 
@@ -69,7 +72,7 @@ impl Args {
     }
 
     fn cases(&self) -> Vec<(Grouping, Kill)> {
-        // Nothing is delivered in that case, so there is no halfway point, and grouping makes no difference.
+        // Over the limit, no alert is delivered. So there is no halfway point, and grouping makes no difference.
         if self.is_over_limit() {
             return vec![(Grouping::One, Kill::Never)];
         }

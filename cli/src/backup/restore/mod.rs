@@ -21,7 +21,8 @@ use super::store::{StoreArgs, parse_choice};
 use crate::connect::{ConnectArgs, needs_newer_node};
 use crate::print::{self, counted};
 
-/// In the order of a restore: silences are in force before the alerts that they mute can be sent.
+/// A kind of data to restore. The variants are in the order in which they are restored, so that silences are in force
+/// before the alerts that they mute can be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Kind {
     Silences,
@@ -36,8 +37,8 @@ enum Kind {
 /// Flags of `quorate backup restore`.
 #[derive(Debug, Args)]
 pub struct RestoreArgs {
-    /// What to restore of --tenant, separated by commas. `receivers` is the whole notification configuration, with its
-    /// templates and secrets.
+    /// The kinds of data to restore for --tenant, separated by commas. `receivers` is the whole notification
+    /// configuration, with its templates and secrets.
     #[arg(long = "kind", required = true, value_delimiter = ',', value_name = "KIND")]
     kinds: Vec<Kind>,
     /// Restore only the objects with this name: a namespace of rules, NAMESPACE/GROUP, the id of a silence, or the uid of a
@@ -78,7 +79,8 @@ pub(super) async fn run(args: RestoreArgs, reader: TenantReader) -> anyhow::Resu
     let (store, _) = args.store.open().await?;
     let manifest = store.find(args.at.unwrap_or_default()).await?;
     let backup = manifest.id;
-    // This probe changes nothing. It fails early without the role `admin`, or if the cluster has no revisions yet.
+    // This request changes nothing. It makes the command fail early if the caller lacks the role `admin`, or if the
+    // cluster doesn't support revisions yet.
     let probe = client.compare_notify_files("", Vec::new()).await;
     probe.map_err(|error| needs_newer_node(error, "restore a tenant"))?;
     print::note(format_args!(

@@ -29,8 +29,8 @@ const DEFAULT_INDEX: &str = "logs-quorate-default";
 /// The flags of an export to Elasticsearch.
 #[derive(Debug, Args)]
 pub(super) struct ElasticsearchArgs {
-    /// Send the lines to Elasticsearch or OpenSearch at this URL, such as https://elasticsearch:9200. Lines that it has
-    /// from an earlier export are not stored again.
+    /// Send the lines to Elasticsearch or OpenSearch at this URL, such as https://elasticsearch:9200. Lines that an
+    /// earlier export has sent there are not stored again.
     #[arg(
         long,
         alias = "opensearch",
@@ -45,11 +45,11 @@ pub(super) struct ElasticsearchArgs {
     /// A file with the credentials and TLS settings for --elasticsearch, in the format of Prometheus's http_config.
     #[arg(long, value_name = "FILE", requires = "elasticsearch")]
     http_config_file: Option<PathBuf>,
-    /// Go on past the lines that --elasticsearch refuses. They are reported, and the exit status is still a failure.
+    /// Continue after lines that Elasticsearch refuses. They are reported, and the command still exits with an error.
     #[arg(long, requires = "elasticsearch")]
     skip_refused: bool,
-    /// With --elasticsearch, go on with the lines that arrive, whatever their times. The same command resumes where it
-    /// has stopped.
+    /// With --elasticsearch, keep exporting new lines as they arrive, whatever their timestamps. If you run the same
+    /// command again, it resumes where it stopped.
     #[arg(long, short, requires = "elasticsearch", conflicts_with = "end")]
     follow: bool,
     /// The file in which --follow saves its position. Default: under ~/.local/state.
@@ -109,7 +109,8 @@ async fn once(
     Ok(())
 }
 
-/// Chooses the state file. Fails if none can be written, because a restart without one would leave a gap.
+/// Chooses the state file. Fails if no state file can be written, because a restart would then leave a gap in the
+/// export.
 fn state_file(given: Option<&Path>, id: u64) -> anyhow::Result<StateFile> {
     let default = in_state_dir(Path::new(&format!("elasticsearch-{id:016x}")), ".quorate-export");
     let file = StateFile::choose(given, [default])?;

@@ -1,4 +1,4 @@
-//! `make availability`: measures how a cluster serves while its network half works.
+//! `make availability`: measures how well a cluster serves requests during partial network failures.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -15,16 +15,17 @@ use rand::rngs::StdRng;
 
 const SECONDS_PER_DAY: f64 = 86_400.0;
 
-/// Cuts and slows the links of real nodes, and prints each figure beside its bar. The exit status is 1 if one is missed.
+/// Cuts and slows the links of real nodes, and prints each figure next to its target. The exit status is 1 if a target
+/// is missed.
 #[derive(Debug, Parser)]
 struct Args {
     /// What to measure.
     #[arg(value_enum, default_values_t = [Suite::Cuts, Suite::Regions, Suite::Distant, Suite::Larger])]
     parts: Vec<Suite>,
-    /// The number of random cuts of three nodes. There are 127.
+    /// The number of random cuts in a cluster of three nodes. There are 127 possible cuts.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u8).range(..=127))]
     three: u8,
-    /// The number of random cuts of five nodes.
+    /// The number of random cuts in a cluster of five nodes.
     #[arg(long, default_value_t = 10)]
     five: usize,
     /// A cut to apply instead of the random ones, such as lost:1-2,3-1 or refused:2-1 or closed:2-1. It can be repeated.
@@ -39,13 +40,13 @@ struct Args {
     /// How long `distant` measures each case, and the quiet time before it, in seconds.
     #[arg(long, default_value_t = 60, value_parser = measured_seconds())]
     distant_seconds: u64,
-    /// The nodes of `larger`.
+    /// The number of nodes in `larger`.
     #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u8).range(5..=9))]
     larger_nodes: u8,
     /// The number of random cuts in `larger`.
     #[arg(long, default_value_t = 5)]
     larger_cuts: usize,
-    /// The load beside the probes, in samples per second.
+    /// The background load that runs in addition to the probes, in samples per second.
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(100..))]
     rate: u64,
     /// Leaves out Kafka, whose mock brokers need packages from PyPI.
@@ -64,15 +65,16 @@ struct Args {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Suite {
-    /// Directed cuts of three and of five nodes, as lost packets and as refused dials.
+    /// Directed cuts of links in clusters of three and of five nodes, which either drop packets or refuse connections.
     Cuts,
     /// Round trips of 150 ms between all nodes, with 20 ms of jitter and 1 % loss in each direction.
     Regions,
-    /// One node is 100 ms, 400 ms or 2 s away, or has 1 Mbit/s.
+    /// One node has a delay of 100 ms, 400 ms or 2 s, or a bandwidth of 1 Mbit/s.
     Distant,
-    /// More nodes than the three replicas of a group: in two sites, without new connections, and with cuts.
+    /// A cluster with more nodes than a group has replicas (three). It is measured across two sites, while no new
+    /// connections can be made, and with cuts.
     Larger,
-    /// The bytes between two nodes that no client uses. This figure has no bar.
+    /// The traffic between two nodes that get no client requests. This figure has no target.
     Idle,
 }
 
@@ -92,7 +94,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Returns whether every bar is met.
+/// Runs the measurements, and returns whether all targets are met.
 fn run(args: &Args) -> Result<bool> {
     if let Some(missing) = Testbed::missing() {
         bail!("this machine can't: {missing}");

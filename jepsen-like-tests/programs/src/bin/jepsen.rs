@@ -22,36 +22,38 @@ const MIN_FAULTS: Duration = Duration::from_secs(45);
 /// Injects faults into clusters of real processes, and reports whether an acknowledged sample was lost.
 #[derive(Debug, Parser)]
 struct Args {
-    /// For how long in all.
+    /// The total duration, in minutes.
     #[arg(long, default_value_t = 90)]
     minutes: u64,
     /// The seed of all random choices. Default: a random one. It is always printed.
     #[arg(long)]
     seed: Option<u64>,
-    /// `all`, or names separated by commas. `operator` is the mix of an operator's mistakes, and `full` that of full disks, memory and stores. `archive` needs
-    /// `quorate-mutant` beside the binary, so it runs only if it is named.
+    /// The mixes of faults to run: `all`, or names separated by commas. `operator` simulates an operator's mistakes,
+    /// and `full` simulates full disks, memory and stores. `archive` needs `quorate-mutant` next to the binary, so it
+    /// runs only if it is named.
     #[arg(long, default_value = "all")]
     mixes: String,
     /// Instead of mixes, play these scenarios of `operator` or `full` once each: names separated by commas.
     #[arg(long, alias = "scenes", value_delimiter = ',', value_parser = scenario_named, conflicts_with_all = ["mixes", "minutes"])]
     scenarios: Vec<Scenario>,
-    /// What the nodes' disks are made of.
+    /// Where the nodes' disk images are stored.
     #[arg(long, value_enum, default_value_t = Where::Disk)]
     medium: Where,
-    /// Give nodes and clients certificates: nothing goes without encryption.
+    /// Give nodes and clients certificates, so that all connections are encrypted.
     #[arg(long)]
     certificates: bool,
-    /// Load in samples per second. The mixes `months`, `archive`, `operator` and `full` have a light load of their own.
-    /// A rate below the default slows that of `archive` down.
+    /// The load, in samples per second. The mixes `months`, `archive`, `operator` and `full` have a light load of their
+    /// own. A rate below the default also slows down the load of `archive`.
     #[arg(long, default_value_t = 20_000)]
     rate: u64,
-    /// Minutes of one run; a mix has several runs if its share is longer.
+    /// The length of one run, in minutes. A mix gets several runs if its share of the total time is longer.
     #[arg(long, default_value_t = 8)]
     run_minutes: u64,
-    /// The binary under test. Left out: `QUORATE_BIN`, or the one beside this program.
+    /// The binary under test. Default: `QUORATE_BIN`, or the one beside this program.
     #[arg(long)]
     binary: Option<PathBuf>,
-    /// Where results, reports, and whatever failing runs leave are put. `runs.jsonl` there gets a line each time.
+    /// The directory for results, reports, and the files of failed runs. Each invocation appends a line to `runs.jsonl`
+    /// in it.
     #[arg(long, default_value = "jepsen-runs")]
     out: PathBuf,
 }
@@ -78,7 +80,7 @@ impl From<Where> for Medium {
 enum Chosen {
     /// Faults that share one cluster and one history.
     Faults(Mix),
-    /// The mix of scenarios with this name. Each has a cluster of its own.
+    /// The mix of scenarios with this name. Each scenario has its own cluster.
     Scenarios(&'static str),
 }
 
@@ -141,7 +143,7 @@ fn run_faults(args: &Args) -> Result<bool> {
                 } else {
                     &mut mistakes
                 };
-                // If it is the only mix, it gets all the time.
+                // If this is the only mix, it gets all the time.
                 let end = if mixes.len() == 1 {
                     started + total
                 } else {
@@ -166,7 +168,7 @@ fn run_faults(args: &Args) -> Result<bool> {
             medium: args.medium.into(),
             rate: args.rate,
             certificates: args.certificates,
-            // Only that binary has crash points.
+            // Only `quorate-mutant` has crash points.
             binary: if crashes {
                 binary.with_file_name("quorate-mutant")
             } else {
@@ -280,7 +282,7 @@ fn record(args: &Args, seed: u64, minutes: u64, totals: &Totals) -> Value {
 }
 
 fn append(out: &Path, line: &Value) -> Result<()> {
-    // Runs that could not begin have left no directory.
+    // Create the directory, because it doesn't exist if no run could begin.
     std::fs::create_dir_all(out)?;
     let path = out.join("runs.jsonl");
     let file = std::fs::File::options().create(true).append(true).open(&path);

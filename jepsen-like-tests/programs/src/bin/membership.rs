@@ -9,15 +9,16 @@ use clap::{Parser, Subcommand, value_parser};
 use quorate_jepsen_like_tests::membership::{Programs, kills, load, nine};
 use quorate_jepsen_like_tests::{process, turn};
 
-/// Change the members of a cluster under load. A violation fails the run; speed and balance are only printed.
+/// Change the members of a cluster under load. A violated invariant fails the run. Speed and balance are only printed.
 #[derive(Debug, Parser)]
 struct Args {
     #[command(subcommand)]
     scenario: Scenario,
-    /// The `quorate` of a release. It bootstraps the cluster, which is upgraded before the first change.
+    /// The `quorate` binary of a release. That release bootstraps the cluster, which is then upgraded before the first
+    /// membership change.
     #[arg(long, global = true)]
     from: Option<PathBuf>,
-    /// A new directory that keeps data, logs and histories. Default: they are kept only after a failure.
+    /// A new directory in which to keep data, logs and histories. By default, they are kept only after a failure.
     #[arg(long, global = true)]
     dir: Option<PathBuf>,
     /// The seed of all random choices. Default: a random one.
@@ -30,9 +31,9 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Scenario {
-    /// Add a fourth and a fifth node, drain one and kill one for good, and measure what clients notice.
+    /// Add a fourth and a fifth node, drain one node, kill another permanently, and measure the effect on clients.
     Load {
-        /// Samples a second, without the scraped ones.
+        /// The number of samples per second, not counting scraped samples.
         #[arg(long, default_value_t = 50_000, value_parser = value_parser!(u64).range(1_000..=1_000_000))]
         rate: u64,
         /// Targets that are scraped every 5 s.
@@ -41,25 +42,27 @@ enum Scenario {
         /// The number of shards.
         #[arg(long, default_value_t = 16, value_parser = value_parser!(u32).range(4..=1_024))]
         shards: u32,
-        /// Seconds of the quiet period, and of each period in which nothing may move. An idle planner runs once a minute.
+        /// The length in seconds of the quiet period before the first change, and of each later period in which no
+        /// replica may move. An idle planner runs once a minute.
         #[arg(long, default_value_t = 65, value_parser = value_parser!(u64).range(1..=3_600))]
         quiet: u64,
     },
     /// Repeat joins, drains and removals, and kill a node at each of their steps.
     Kills {
-        /// For how long operations begin.
+        /// For how many minutes new operations are started.
         #[arg(long, default_value_t = 30, value_parser = value_parser!(u64).range(1..=10_000))]
         minutes: u64,
     },
     /// Grow from three nodes to nine, and shrink again.
     Nine {
-        /// Samples a second.
+        /// The number of samples per second.
         #[arg(long, default_value_t = 5_000, value_parser = value_parser!(u64).range(1_000..=1_000_000))]
         rate: u64,
         /// The number of shards.
         #[arg(long, default_value_t = 32, value_parser = value_parser!(u32).range(4..=1_024))]
         shards: u32,
-        /// Seconds before the nodes join, and in which nothing may move afterwards.
+        /// How many seconds to wait before the nodes join, and again afterwards. No replica may move during these
+        /// waits.
         #[arg(long, default_value_t = 65, value_parser = value_parser!(u64).range(1..=3_600))]
         quiet: u64,
     },

@@ -13,34 +13,34 @@ use quorate_jepsen_like_tests::peers::{self, Options, Strike};
 use quorate_jepsen_like_tests::testbed::{Medium, Testbed};
 use quorate_jepsen_like_tests::turn;
 
-/// Count what is lost of acknowledged samples when power fails, or all processes are killed.
+/// Count the acknowledged samples that are lost when the power fails or all processes are killed.
 #[derive(Debug, Parser)]
 struct Args {
-    /// Power cuts, and as many kills.
+    /// The number of power cuts, and also the number of kills.
     #[arg(long, default_value_t = 10)]
     strikes: usize,
-    /// Graceful shutdowns, after which nothing may be missing.
+    /// The number of graceful shutdowns. No sample may be missing after them.
     #[arg(long, default_value_t = 2)]
     controls: usize,
-    /// Samples a second that each server is sent.
+    /// The number of samples per second that are sent to each server.
     #[arg(long, default_value_t = 2_000)]
     rate: u64,
     /// Concurrent writers.
     #[arg(long, default_value_t = 4)]
     writers: u32,
-    /// Series of each writer. A request holds one sample of each.
+    /// The number of series of each writer. A request holds one sample of each series.
     #[arg(long, default_value_t = 100)]
     series: u32,
-    /// The shortest time under load before a strike, in seconds.
+    /// The shortest time under load before a power cut, kill or shutdown, in seconds.
     #[arg(long, default_value_t = 20.0)]
     shortest: f64,
-    /// The longest.
+    /// The longest time under load before a power cut, kill or shutdown, in seconds.
     #[arg(long, default_value_t = 60.0)]
     longest: f64,
     /// Keep the disks in memory, where syncing takes no time.
     #[arg(long)]
     in_memory: bool,
-    /// The seed of the times of faults.
+    /// The random seed that decides when faults happen.
     #[arg(long, default_value_t = 1)]
     seed: u64,
 }

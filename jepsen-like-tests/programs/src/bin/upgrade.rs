@@ -9,22 +9,23 @@ use clap::Parser;
 use quorate_jepsen_like_tests::upgrade::{self, Options};
 use quorate_jepsen_like_tests::{process, turn};
 
-/// Upgrade three nodes under load, one by one: nothing acknowledged may be lost, and nothing refused without need.
+/// Upgrade three nodes under load, one by one. No acknowledged write may be lost, and no request may be refused
+/// unnecessarily.
 #[derive(Debug, Parser)]
 struct Args {
-    /// The `quorate` that the nodes run at first.
+    /// The `quorate` binary that the nodes run before the upgrade.
     #[arg(long)]
     from: PathBuf,
-    /// The one that they run in the end. Default: the one beside this program.
+    /// The `quorate` binary that the nodes run after the upgrade. Default: the binary in this program's directory.
     #[arg(long)]
     to: Option<PathBuf>,
-    /// Seconds under load before the first node is replaced, and after each.
+    /// How many seconds the load runs before the first node is upgraded, and after each node's upgrade.
     #[arg(long, default_value_t = 30)]
     pause: u64,
-    /// Samples a second, about.
+    /// The approximate number of samples per second.
     #[arg(long, default_value_t = 5_000)]
     rate: u64,
-    /// Where data, logs and the history are kept. Default: nowhere, when all went well.
+    /// The directory in which to keep data, logs and the history. By default, they are kept only after a failure.
     #[arg(long)]
     dir: Option<PathBuf>,
     /// The seed of the load. Default: a random one.

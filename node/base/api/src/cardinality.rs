@@ -1,4 +1,4 @@
-//! What the series on a node look like: how many there are by metric and label, and where memory and disk go.
+//! Statistics of the series on a node: their number by metric and label, and the memory and disk space that they use.
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -6,39 +6,40 @@ use serde::Serialize;
 /// Names and how often each occurs, the largest counts first.
 pub type Counts = Vec<(String, u64)>;
 
-/// What the series of a tenant on this node look like.
+/// Statistics of a tenant's active series on this node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HeadStats {
-    /// Series that got a sample lately.
+    /// The number of series that have recently received a sample.
     pub active_series: u64,
-    /// Their distinct pairs of label and value.
+    /// The number of distinct pairs of label name and value in the active series.
     pub label_pairs: u64,
     /// Unflushed chunks, of all tenants.
     pub chunks: u64,
-    /// Bounds of their newest samples, Unix milliseconds; `None` without active series.
+    /// The earliest and the latest of the active series' newest timestamps, in Unix milliseconds. `None` if there are
+    /// no active series.
     pub newest_ms: Option<(i64, i64)>,
     /// Series by metric.
     pub series_by_metric: Counts,
     /// Distinct values by label.
     pub values_by_label: Counts,
-    /// Length of the values by label, summed over series.
+    /// The total length of each label's values, summed over all series.
     pub value_bytes_by_label: Counts,
     /// Series by pair, `name=value`.
     pub series_by_pair: Counts,
 }
 
-/// All that is known of the series on this node.
+/// All statistics of the series on this node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Cardinality {
-    /// The replicas looked at.
+    /// The number of replicas that were examined.
     pub shards: u32,
-    /// Series of the tenant that have samples lately.
+    /// Statistics of the tenant's series that have recent samples.
     pub head: HeadStats,
-    /// Every series of the tenant.
+    /// The number of all series of the tenant, active or not.
     pub registered_series: u64,
-    /// Series of the tenant that came and went.
+    /// Statistics of the tenant's series that began or ended recently.
     pub churn: Churn,
-    /// Every series of all tenants.
+    /// The number of series of all tenants.
     pub all_series: u64,
     /// Estimated bytes of memory, of all tenants.
     pub memory: SeriesMemory,
@@ -50,7 +51,7 @@ pub struct Cardinality {
     pub flushed_samples: u64,
     /// Bytes of flushed chunks, of all tenants.
     pub flushed_bytes: u64,
-    /// The newest flushed chunks of all tenants, as many as were looked at.
+    /// Statistics of a sample of the newest flushed chunks of all tenants.
     pub chunks: ChunkStats,
 }
 
@@ -76,36 +77,36 @@ impl Cardinality {
     }
 }
 
-/// Series that began or ended lately.
+/// Statistics of churn: the series that began or ended recently.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Churn {
-    /// The number of such series.
+    /// The number of series that began or ended.
     pub series: u64,
     /// The counts for each span of time, oldest first.
     pub spans: Vec<SpanChurn>,
-    /// Such series by metric.
+    /// The number of these series by metric.
     pub series_by_metric: Counts,
-    /// Such series by pair, `name=value`.
+    /// The number of these series by label pair, `name=value`.
     pub series_by_pair: Counts,
-    /// Values by label that only such series have.
+    /// For each label, the number of values that occur only in these series.
     pub values_by_label: Counts,
 }
 
-/// What series did in a span of time, which lasts until the next one.
+/// The churn in one span of time. A span lasts until the next span starts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SpanChurn {
-    /// Unix milliseconds.
+    /// The start of the span, in Unix milliseconds.
     #[serde(rename = "startTime")]
     pub start_ms: i64,
-    /// Series with samples.
+    /// The number of series with samples in the span.
     pub active: u64,
-    /// Those of them that had none before.
+    /// The number of these series that had no samples before the span.
     pub began: u64,
-    /// Series whose newest sample is in it, if that is long ago.
+    /// The number of series whose newest sample is in the span, and is old enough for the series to count as ended.
     pub ended: u64,
 }
 
-/// What series take of the memory, in bytes.
+/// The memory that series use, in bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SeriesMemory {
     /// The series themselves.
@@ -125,11 +126,11 @@ pub struct SeriesMemory {
 pub struct ChunkStats {
     /// The number of chunks.
     pub chunks: u64,
-    /// Samples of a chunk.
+    /// The distribution of the number of samples per chunk.
     pub samples: Percentiles,
-    /// Bytes of a chunk, without timestamps, which chunks share.
+    /// The distribution of the bytes per chunk. Timestamps are not counted, because chunks share them.
     pub bytes: Percentiles,
-    /// What they are encoded with, most bytes first.
+    /// The codecs of the chunks. The codec with the most bytes is first.
     pub codecs: Vec<CodecStats>,
 }
 
@@ -142,7 +143,7 @@ pub struct Percentiles {
     pub p50: u64,
     /// The 90th percentile.
     pub p90: u64,
-    /// The largest.
+    /// The largest value.
     pub max: u64,
 }
 
@@ -151,10 +152,10 @@ pub struct Percentiles {
 pub struct CodecStats {
     /// The name of the codec.
     pub codec: String,
-    /// Chunks.
+    /// The number of chunks.
     pub chunks: u64,
-    /// Samples in them.
+    /// The number of samples in these chunks.
     pub samples: u64,
-    /// Their size before RocksDB's compression.
+    /// The size of these chunks before RocksDB's compression.
     pub bytes: u64,
 }

@@ -21,7 +21,7 @@ pub struct Limit {
     pub by_tenant: bool,
     /// Whether the value is a duration in milliseconds.
     pub is_time: bool,
-    /// The value if the configuration gives none, and in a cluster that is older than the limit.
+    /// The value that applies if the configuration gives none, or if the cluster was created before the limit existed.
     pub default: u64,
     /// The smallest allowed value.
     pub min: u64,
@@ -58,7 +58,7 @@ limits! {
     }
 
     /// How long samples stay on the nodes' disks. Backups move older days to the archive in `store.url`, which then has
-    /// their only copy. It is at least a day. With 0, nothing is moved.
+    /// their only copy. The minimum is a day. With 0, nothing is moved.
     LOCAL_RETENTION {
         name: "local_retention", by_tenant: false, is_time: true, level: 7,
         default: 0, min: 0, max: CENTURY_MS,
@@ -82,8 +82,8 @@ limits! {
         default: 10_000, min: 0, max: U32_MAX,
     }
 
-    /// Maximum number of metric families of a tenant whose type, help and unit a shard keeps. The metadata of
-    /// further families is dropped.
+    /// Maximum number of metric families for which a shard keeps the type, help and unit, for each tenant. The metadata
+    /// of further families is dropped.
     MAX_METADATA_PER_SHARD {
         name: "max_metadata_per_shard", by_tenant: false, is_time: false, level: 1,
         default: 20_000, min: 0, max: U32_MAX,
@@ -121,8 +121,8 @@ limits! {
         default: 4_096, min: 1, max: U32_MAX,
     }
 
-    /// Maximum number of queries of a tenant that one node runs at once, and likewise of its reads of traces. Further
-    /// ones wait, within their timeout. Rules don't count. 0 means no limit.
+    /// Maximum number of queries of a tenant that one node runs at once. The same limit applies to the tenant's reads
+    /// of traces. Further requests wait, within their timeout. Rules don't count. 0 means no limit.
     MAX_CONCURRENT_QUERIES {
         name: "max_concurrent_queries", by_tenant: true, is_time: false, level: 7,
         default: 0, min: 0, max: U32_MAX,
@@ -155,8 +155,8 @@ limits! {
         default: 0, min: 0, max: u64::MAX,
     }
 
-    /// Maximum number of attributes of a span, a resource, an event or a link, and of the events and links of a span.
-    /// Further ones are dropped and counted in the span.
+    /// Maximum number of attributes of a span, a resource, an event or a link. It also limits the number of events and
+    /// of links in a span. Further ones are dropped, and the span records how many.
     MAX_SPAN_ATTRIBUTES {
         name: "max_span_attributes", by_tenant: true, is_time: false, level: 6,
         default: 128, min: 1, max: 4_096,
@@ -168,7 +168,7 @@ limits! {
         default: 2_048, min: 64, max: 256 << 10,
     }
 
-    /// Maximum number of operations and edges of the service graph for which a span group computes a tenant's metrics.
+    /// Maximum number of a tenant's operations and service graph edges for which one span group computes metrics.
     /// Further ones are counted as `other`. With 0, no metrics are computed from spans.
     MAX_SPAN_OPERATIONS {
         name: "max_span_operations", by_tenant: true, is_time: false, level: 6,
@@ -188,8 +188,9 @@ limits! {
         default: 0, min: 0, max: CENTURY_MS,
     }
 
-    /// Maximum bytes per second, in the texts and structured metadata of lines, that one node accepts from a tenant.
-    /// Beyond it, senders get 503 with the time to wait. A burst may be ten times as large. 0 means no limit.
+    /// Maximum number of bytes of log lines per second that one node accepts from a tenant, counting texts and
+    /// structured metadata. Beyond it, senders get 503 with the time to wait. A burst may be ten times as large. 0
+    /// means no limit.
     MAX_LINE_BYTES_PER_SECOND {
         name: "max_line_bytes_per_second", by_tenant: true, is_time: false, level: 7,
         default: 0, min: 0, max: u64::MAX,

@@ -1,4 +1,4 @@
-//! What each node adds to the overview of the cluster.
+//! The report that each node contributes to the overview of the cluster.
 
 use quorate_proto::WRITES_ARE_REFUSED;
 use quorate_proto::v1::ArchiveReads;
@@ -10,7 +10,7 @@ use crate::shortage::Shortage;
 /// Why there is no report of a node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoReport {
-    /// The node is running, but its version has no reports.
+    /// The node is running, but its version doesn't support reports.
     #[error("it runs an older version, which doesn't report its state")]
     OlderVersion,
     /// The request has failed, for this reason.
@@ -22,32 +22,32 @@ pub enum NoReport {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeReport {
-    /// The reasons why it is not ready; empty if it is ready.
+    /// The reasons why the node is not ready; empty if it is ready.
     pub waits_for: Vec<String>,
-    /// Processor time that it has used, in seconds.
+    /// The processor time that the node has used, in seconds.
     pub cpu_seconds: f64,
     /// Resident memory.
     pub resident_bytes: u64,
-    /// Resident memory above which it has no room for writes.
+    /// The resident memory above which the node has no room for writes.
     pub memory_budget_bytes: u64,
-    /// Free space where its data is.
+    /// The free space on the file system that holds the node's data.
     pub free_disk_bytes: u64,
     /// The size of that file system.
     pub disk_bytes: u64,
-    /// Free space below which it has no room for writes.
+    /// The free space below which the node has no room for writes.
     pub disk_reserve_bytes: u64,
-    /// How far its clock is ahead of the cluster's median, in milliseconds.
+    /// How far the node's clock is ahead of the cluster's median, in milliseconds.
     pub clock_skew_ms: i64,
-    /// Its replicas of all groups. Older versions report only those of the meta group and the shards.
+    /// The node's replicas of all groups. Older versions report only the replicas of the meta group and the shards.
     #[serde(skip)]
     pub replicas: Vec<ReplicaReport>,
-    /// What it has read from the archive. `None` if the cluster doesn't use it.
+    /// Statistics of the node's reads from the archive. `None` if the cluster doesn't use the archive.
     #[serde(skip)]
     pub archive_reads: Option<ArchiveReads>,
-    /// Why it has no room for more data, if it has none.
+    /// The reason why the node has no room for more data. `None` if it has room.
     #[serde(skip)]
     pub shortage: Option<Shortage>,
-    /// What tenants hold in the rules group. Only the leader of that group has any.
+    /// The memory that tenants use in the rules group. The list is empty except on the leader of that group.
     #[serde(skip)]
     pub pools: Vec<PoolReport>,
 }
@@ -65,22 +65,22 @@ impl NodeReport {
 pub struct PoolReport {
     /// The kind of state, such as `silences`.
     pub kind: String,
-    /// What all tenants may hold.
+    /// The memory that all tenants together may use.
     pub total_bytes: u64,
-    /// What they do hold.
+    /// The memory that all tenants together use now.
     pub used_bytes: u64,
-    /// The tenants that hold the most, in descending order.
+    /// The tenants that use the most memory, in descending order.
     pub holders: Vec<HolderReport>,
 }
 
-/// What one tenant holds of a [pool](PoolReport).
+/// One tenant's use of a [pool](PoolReport).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HolderReport {
-    /// Its name.
+    /// The tenant's name.
     pub tenant: String,
-    /// What it holds.
+    /// The memory that the tenant uses.
     pub bytes: u64,
-    /// What it may hold, beside what the other tenants hold at the moment.
+    /// The memory that the tenant may use, given what the other tenants use at the moment.
     pub limit_bytes: u64,
 }
 
@@ -88,28 +88,28 @@ pub struct HolderReport {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReplicaReport {
-    /// The id of its group.
+    /// The id of the replica's group.
     #[serde(skip)]
     pub group: u32,
-    /// Its Raft role: `leader`, `follower`.
+    /// The replica's Raft role, such as `leader` or `follower`.
     pub state: String,
-    /// Whether a majority follows it, or the leader that it knows.
+    /// Whether the replica knows a leader, which may be itself, and that leader has a quorum.
     pub has_quorum: bool,
-    /// Whether it is no voter of a committed membership, or the voters are changing.
+    /// Whether the replica is not a voter in the committed membership, or a change of the voters is in progress.
     #[serde(skip)]
     pub lacks_vote: bool,
-    /// Its term.
+    /// The replica's Raft term.
     pub term: u64,
-    /// The node that leads, as far as it knows.
+    /// The node that leads the group, as far as the replica knows.
     pub leader_node: Option<u64>,
-    /// The last entry in its log.
+    /// The index of the last entry in the replica's log.
     pub last_log_index: u64,
-    /// The last entry that it knows to be committed.
+    /// The index of the last entry that the replica knows to be committed.
     pub committed_index: u64,
-    /// The last entry that it has applied.
+    /// The index of the last entry that the replica has applied.
     pub applied_index: u64,
-    /// The last entry whose effect it has flushed.
+    /// The index of the last entry whose effect the replica has flushed.
     pub flushed_index: u64,
-    /// Its series.
+    /// The number of series in the replica.
     pub series: u64,
 }

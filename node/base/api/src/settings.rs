@@ -24,8 +24,8 @@ pub enum SettingKind {
     Duration(u64),
     /// At least this many bytes per second, or 0 for no limit.
     Rate(u64),
-    /// The number of record groups of the signal whose group ids start at this value. It can only be raised, up to
-    /// [`MAX_GROUPS_OF_SIGNAL`].
+    /// The number of record groups of a signal. The variant holds the signal's first group id. The number can only be
+    /// raised, up to [`MAX_GROUPS_OF_SIGNAL`].
     Groups(u32),
 }
 
@@ -55,7 +55,7 @@ pub struct Setting {
 }
 
 impl Setting {
-    /// A value as the audit log shows it.
+    /// Formats a value for the audit log.
     pub fn show(&self, value: u64) -> String {
         match self.kind {
             SettingKind::Switch => (value != 0).to_string(),
@@ -104,7 +104,7 @@ macro_rules! settings {
         /// Every setting, in the order of their ids.
         pub const SETTINGS: &[Setting] = &[$($constant),+];
 
-        /// The message with the value of each setting.
+        /// Builds the gRPC message that has the value of each setting.
         pub fn settings_message(value_of: impl Fn(&Setting) -> u64) -> MembershipSettings {
             MembershipSettings { $($field: Field::from_value(value_of(&$constant))),+ }
         }
@@ -119,8 +119,8 @@ settings! {
         kind: SettingKind::Count(7), default: 3, level: 6,
     }
 
-    /// How long a node may be down before its replicas are rebuilt elsewhere. Nodes probe each other once a second, so they
-    /// can't measure a shorter absence.
+    /// How long a node may be down before its replicas are rebuilt elsewhere. The minimum exists because nodes probe
+    /// each other only once a second, and so can't measure a very short absence.
     REPLACE_AFTER(replace_after_ms) {
         id: 1, name: "replace_after", help: "a duration; 0 turns healing off",
         kind: SettingKind::Duration(1_000), default: 10 * 60 * 1_000, level: 6,
@@ -133,26 +133,29 @@ settings! {
         kind: SettingKind::Switch, default: 1, level: 6,
     }
 
-    /// The combined rate limit, for each node, of sending snapshots of shards, receiving them, and scrubbing. A rate
-    /// below the minimum most likely means that the unit was forgotten.
+    /// The rate limit for each node, which covers sending snapshots of shards, receiving them, and scrubbing together.
+    /// A rate below the minimum is refused, because it most likely means that the unit was forgotten.
     TRANSFER_RATE(transfer_bytes_per_second) {
         id: 3, name: "transfer_bytes_per_second", help: "a size, for each node; 0 for no limit",
         kind: SettingKind::Rate(10_000), default: 50_000_000, level: 6,
     }
 
-    /// How often each replica verifies all its data. Below the minimum, the scrub would run without a pause.
+    /// How often each replica verifies all its data. A shorter interval than the minimum would make the scrub run
+    /// without a pause.
     SCRUB_INTERVAL(scrub_interval_ms) {
         id: 4, name: "scrub_interval", help: "a duration; 0 turns the scrub off",
         kind: SettingKind::Duration(1_000), default: 7 * 24 * 60 * 60 * 1_000, level: 6,
     }
 
-    /// The number of groups that store spans. Until it is set, the first span takes it from `traces.groups`.
+    /// The number of groups that store spans. If it isn't set when the first span arrives, it is taken from
+    /// `traces.groups`.
     SPAN_GROUP_COUNT(span_groups) {
         id: 5, name: "span_groups", help: "up to 64; it can only be raised",
         kind: SettingKind::Groups(0x2_0000), default: 0, level: 7,
     }
 
-    /// The number of groups that store lines. Until it is set, the first line takes it from `logs.groups`.
+    /// The number of groups that store lines. If it isn't set when the first line arrives, it is taken from
+    /// `logs.groups`.
     LINE_GROUP_COUNT(line_groups) {
         id: 6, name: "line_groups", help: "up to 64; it can only be raised",
         kind: SettingKind::Groups(0x2_0040), default: 0, level: 7,

@@ -1,4 +1,4 @@
-//! The keys of the consumer of Kafka.
+//! The configuration keys of the Kafka consumer.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -28,8 +28,8 @@ section! {
         pub start: KafkaStart = KafkaStart::Earliest,
         /// Raise this number to discard the stored offsets and start again at `kafka.start`.
         pub generation: u32 = 0,
-        /// How often offsets are stored. When another node takes over a partition, it reads the messages
-        /// since then again.
+        /// How often offsets are stored. When another node takes over a partition, it rereads the messages after the
+        /// last stored offset.
         pub commit_interval: Duration = Duration::from_secs(5),
         /// Maximum number of partitions that this node consumes, each over its own connection. Further
         /// partitions wait.
@@ -55,7 +55,7 @@ section! {
 }
 
 impl KafkaConfig {
-    /// How many brokers a node asks for metadata besides those of `brokers`.
+    /// The maximum number of brokers that a node asks for metadata in addition to those in `brokers`.
     pub const MAX_DISCOVERED_BROKERS: usize = 16;
 
     /// How many connections may be open: one for each partition, and one for each broker that is asked for metadata.
@@ -70,13 +70,13 @@ impl KafkaConfig {
 /// A topic that is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KafkaTopic {
-    /// Its name in Kafka.
+    /// The topic's name in Kafka.
     pub name: String,
     /// The format of its messages.
     pub format: MessageFormat,
     /// The tenant that gets the samples, spans or lines.
     pub tenant: String,
-    /// How its messages become lines. Other formats have no options.
+    /// The options for converting the topic's messages to log lines. Formats of samples and spans have no options.
     pub options: LineOptions,
 }
 
@@ -129,7 +129,7 @@ impl Listed for KafkaTopic {
 
     fn read(text: &str) -> Result<Self, String> {
         let (name, rest) = text.split_once('=').unwrap_or_default();
-        // An option may contain `@`.
+        // Split off the options before the tenant, because an option may contain `@`.
         let (rest, options) = match rest
             .split_once('[')
             .map(|(format, rest)| (format, rest.rsplit_once(']')))

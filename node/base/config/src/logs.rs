@@ -12,11 +12,11 @@ section! {
         /// The disk space that lines may take on a node. Beyond it, the oldest lines of the largest tenants are deleted before their
         /// retention ends. With 0, lines and spans share a quarter of the disk.
         pub max_disk_bytes: ByteSize = ByteSize(0),
-        /// The most reads of lines that this node runs at once. A tenant gets half of them, and a
-        /// query needs one for each group.
+        /// Maximum number of reads of lines that this node runs at once. One tenant may use half of them. A query needs
+        /// one read for each line group.
         pub max_concurrent_reads: u32 = 6,
-        /// Whether this node also stores what it logs, as `{service_name="quorate"}` of the tenant `default`.
-        /// `quorate dev` turns this on.
+        /// Whether this node also stores its own log output, as the stream `{service_name="quorate"}` of the tenant
+        /// `default`. `quorate dev` turns this on.
         pub store_own: bool = false,
     }
 }

@@ -9,7 +9,7 @@ use quorate_api::check_tenant;
 use super::push::{List, Listed, Names};
 use super::setting::{leaf, section, wrong};
 
-/// The longest name of a namespace or a Service.
+/// The maximum length of the name of a namespace or a Service.
 const MAX_NAME_BYTES: usize = 63;
 
 section! {
@@ -18,8 +18,9 @@ section! {
         /// The namespaces whose objects are used, as `NAMESPACE=TENANT`. `*=TENANT` stands for all others. If
         /// empty, no objects are read. Give a list, or separate the values by commas.
         pub namespaces: List<NamespaceTenant> = List(Vec::new()),
-        /// The namespaces whose monitors may select targets of other tenants' namespaces, and name files: those
-        /// of the service account and those in `scrape.folders`. A monitor can send these files anywhere.
+        /// The namespaces whose monitors are trusted. Such a monitor may select targets in other tenants' namespaces,
+        /// and may refer to the files of the service account and to the files in `scrape.folders`. A monitor can send
+        /// these files anywhere.
         pub trusted_namespaces: Names = Names::default(),
         /// Watches only these namespaces, so that Roles in them suffice. If empty, the whole Kubernetes cluster
         /// is watched.
@@ -29,8 +30,9 @@ section! {
         /// A label selector for ConfigMaps, such as `grafana_dashboard=1`. Their entries `*.json` become dashboards.
         /// If empty, no ConfigMap is listed.
         pub dashboard_selector: String = String::new(),
-        /// The namespaces whose AlertmanagerConfigs match all alerts of their tenant, or `*` for all namespaces. Others
-        /// match only the alerts whose label `namespace` is their own.
+        /// The namespaces whose AlertmanagerConfigs match all alerts of their tenant, or `*` for all namespaces. An
+        /// AlertmanagerConfig in any other namespace matches only the alerts whose label `namespace` names that
+        /// namespace.
         pub global_route_namespaces: Names = Names::default(),
         /// A YAML file with ServiceMonitors, PodMonitors, Probes and ScrapeConfigs, which is read at the start. They
         /// need no CustomResourceDefinition, belong to the tenant `default`, and are trusted.
@@ -41,14 +43,14 @@ section! {
         pub write_status: bool = false,
         /// The scrape interval of endpoints that have none.
         pub scrape_interval: Duration = Duration::from_secs(30),
-        /// The scrape timeout of endpoints that have none. It is cut to their interval.
+        /// The scrape timeout of endpoints that have none. It is reduced to an endpoint's interval if that is shorter.
         pub scrape_timeout: Duration = Duration::from_secs(10),
         /// Whether ServiceMonitors without `serviceDiscoveryRole` use EndpointSlices instead of Endpoints.
         pub endpoint_slices: bool = false,
-        /// The Service, as `NAMESPACE/NAME`, under which ServiceMonitors find the kubelets. It is derived from the
-        /// Nodes, and takes the place of the one that the operator writes. If empty, there is none.
+        /// The Service, as `NAMESPACE/NAME`, under which ServiceMonitors find the kubelets. Quorate derives it from the
+        /// Nodes, in place of the Service that the Prometheus operator would create. If empty, no Service is derived.
         pub kubelet_service: String = "kube-system/kubelet".into(),
-        /// How often the Secrets and ConfigMaps that monitors name are read again.
+        /// How often the Secrets and ConfigMaps that monitors refer to are read again.
         pub secret_refresh_interval: Duration = Duration::from_secs(30),
         /// Maximum number of endpoints in all monitors of a tenant. Beyond it, the newest monitors are refused.
         pub max_jobs_per_tenant: u32 = 5_000,
@@ -102,7 +104,7 @@ impl OperatorConfig {
 pub struct NamespaceTenant {
     /// A namespace of Kubernetes, or `*`.
     pub namespace: String,
-    /// The tenant that gets its objects.
+    /// The tenant that gets the namespace's objects.
     pub tenant: String,
 }
 

@@ -1,4 +1,4 @@
-//! The keys of the protocols that agents push by.
+//! The configuration keys of the push protocols.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -56,10 +56,10 @@ section! {
         pub syslog_listen: Option<SocketAddr> = None,
         /// The address for syslog over TLS, with the certificate of the HTTP port. The usual port is 6514.
         pub syslog_tls_listen: Option<SocketAddr> = None,
-        /// Requires a certificate of the cluster that may write to `sockets.tenant` from each sender of syslog
-        /// over TLS. That port then uses `certificates_dir`, even if `web_config_file` is set.
+        /// Requires each sender of syslog over TLS to present a certificate of the cluster that permits writing to
+        /// `sockets.tenant`. That port then uses `certificates_dir`, even if `web_config_file` is set.
         pub syslog_client_certificates: bool = false,
-        /// The time zone of syslog messages whose times name none, such as Europe/Berlin.
+        /// The time zone for syslog timestamps that don't specify one, such as Europe/Berlin.
         pub syslog_time_zone: String = "UTC".into(),
         /// Labels that every line of syslog gets, such as job=syslog. Give a list, or separate the values by commas.
         pub syslog_labels: List<ExtraLabel> = List(Vec::new()),
@@ -91,7 +91,7 @@ section! {
 }
 
 section! {
-    /// Groups that are pushed as to a Pushgateway.
+    /// The settings of metric groups that are pushed by the Pushgateway API.
     pub struct PushgatewayConfig {
         /// How often the samples of each pushed group are written again. Keep it below half of
         /// `read.lookback`.
@@ -131,7 +131,7 @@ pub enum SocketProtocol {
 }
 
 impl SocketsConfig {
-    /// The protocols that are on, each with its key and address.
+    /// Returns the enabled protocols, each with its configuration key and address.
     pub fn listeners(&self) -> impl Iterator<Item = (SocketProtocol, &'static str, SocketAddr)> + use<> {
         use SocketProtocol::*;
         let all = [
@@ -167,11 +167,12 @@ impl SocketsConfig {
     }
 }
 
-/// A list of names. In one text, commas separate them, but not within brackets: `a[1,2],b` are two.
+/// A list of names. When the list is given as a single string, commas outside of brackets separate the names. So
+/// `a[1,2],b` has two names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Names(pub Vec<String>);
 
-/// A list of values. In one text, commas separate them.
+/// A list of values. When the list is given as a single string, commas separate the values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct List<T>(pub Vec<T>);
 

@@ -71,8 +71,8 @@ section! {
         /// that cluster and never forms a new one. It needs no `peers` and no `node_id`. Give a list, or
         /// separate the values by commas.
         pub join: List<HostPort> = List(Vec::new()),
-        /// The token that `quorate cluster invite` printed. It is used only until this node has joined. A
-        /// node that has its certificate already needs none.
+        /// The token that `quorate cluster invite` printed. It is used only until this node has joined. A node that
+        /// already has its certificate needs no token.
         pub join_token: Secret = Secret(String::new()),
         /// A file that holds the value of `join_token`.
         pub join_token_file: Option<PathBuf> = None,
@@ -80,14 +80,15 @@ section! {
         /// node that starts without its data then waits for the other members. `restore_from` works with
         /// either value.
         pub allow_bootstrap: bool = true,
-        /// A store with backups, written like `store.url`. Empty nodes that all have this key form a new
-        /// cluster from its newest backup. The other keys of `store` give the key and the credentials.
+        /// A store with backups, in the same form as `store.url`. If all nodes are empty and have this setting, they
+        /// form a new cluster from the store's newest backup. The encryption key and the credentials are taken from the
+        /// section `store`.
         pub restore_from: Option<StoreUrl> = None,
-        /// With `restore_from`, the name of a backup, or a time in RFC 3339 to take the last backup that was
-        /// finished by then.
+        /// The backup that `restore_from` restores. Give its name, or a time in RFC 3339 to take the last backup that
+        /// was finished by then.
         pub restore_at: String = String::new(),
-        /// The number of shards. It is fixed when the cluster is formed. With `restore_from`, the default is the
-        /// backup's number, and a multiple of that splits its shards.
+        /// The number of shards. It is fixed when the cluster is formed. With `restore_from`, the default is the number
+        /// of shards in the backup. Give a multiple of that number to split the backup's shards.
         pub shards: u32 = 8,
         /// The number of replicas of each shard. A write is acknowledged once a majority of them has it on
         /// disk.
@@ -115,9 +116,9 @@ section! {
         /// node. `quorate dev` sets it, so that it can still store this machine's metrics when tokens are
         /// required.
         pub dev_token_sha256: OptionalSha256 = OptionalSha256(None),
-        /// Without certificates, allows listening on addresses other than loopback. With certificates, also
-        /// accepts unencrypted connections, so that nodes and clients can switch to TLS one by one. No request
-        /// needs a credential then, unless the node has `oidc.issuer` or `credentials_dir`.
+        /// Without certificates, allows listening on addresses other than loopback. With certificates, also accepts
+        /// unencrypted connections, so that nodes and clients can switch to TLS one by one. With this setting, no
+        /// request needs a credential, unless the node has `oidc.issuer` or `credentials_dir`.
         pub insecure: bool = false,
         /// Allows deleting series, spans and log lines, over HTTP and over gRPC.
         pub enable_admin_api: bool = false,
@@ -138,17 +139,17 @@ section! {
         pub http_header_timeout: Duration = Duration::from_secs(60),
         /// Maximum size of a request's line and headers, which also bounds the length of a URL.
         pub http_max_header_bytes: ByteSize = ByteSize::mib(1),
-        /// A regular expression that must match the whole origin of a web page for it to read responses
-        /// (CORS), like Prometheus's `--web.cors.origin`.
+        /// A regular expression for the origins of web pages that may read responses (CORS), like Prometheus's
+        /// `--web.cors.origin`. It must match the whole origin.
         pub http_cors_origin: OriginPattern = OriginPattern(".*".into()),
-        /// A regular expression that must match the whole origin of a web page for it to send any signal by
-        /// OTLP, and spans in Zipkin's format. It opens no other route, and the page needs the same credentials as
-        /// any sender. If empty, no page of another site may send anything.
+        /// A regular expression for the origins of web pages that may send any signal by OTLP, and spans in Zipkin's
+        /// format. It must match the whole origin. It gives access to no other route, and the page needs the same
+        /// credentials as any sender. If empty, no page of another site may send anything.
         pub http_write_origin: OriginPattern = OriginPattern(String::new()),
-        /// A path, such as `/quorate`, below which every route is served as well, for a proxy that doesn't
-        /// strip it. Unlike with Prometheus's `--web.route-prefix`, the routes without the prefix stay. If
-        /// empty, the path of `alerting.external_url` is used, for all routes but the admin API. `/` means
-        /// no prefix.
+        /// A path prefix, such as `/quorate`, under which every route is also served, for a proxy that doesn't strip
+        /// the prefix. Unlike with Prometheus's `--web.route-prefix`, the routes remain available without the prefix.
+        /// If empty, the path of `alerting.external_url` is the prefix of all routes except the admin API. `/` means no
+        /// prefix.
         pub http_route_prefix: String = String::new(),
         /// Timeouts of the Raft consensus protocol.
         pub raft: RaftConfig = RaftConfig::default(),
@@ -195,12 +196,12 @@ section! {
         /// Whether a node that can't connect to a peer reaches it through a third node, and relays for others. Turn it
         /// off if your network keeps two nodes apart on purpose. Give all nodes the same value.
         pub peer_relay: bool = true,
-        /// The free disk space below which this node has no room for writes. They are refused if most replicas of a
-        /// shard have none. Queries and deletions go on, and compactions use the reserve.
+        /// The free disk space below which this node has no room for writes. Writes to a shard are refused if most of
+        /// its replicas have no room. Queries and deletions continue, and compactions may use the reserve.
         pub disk_reserve_bytes: ByteSize = ByteSize::mib(1_024),
-        /// How long all nodes must have run a new version before they write its formats. Until then you can
-        /// downgrade. `quorate cluster finalize` finalizes an upgrade at once. With 0, only that command
-        /// does.
+        /// How long all nodes must have run a new version before the upgrade is finalized and they write the new
+        /// formats. Until then you can downgrade. `quorate cluster finalize` finalizes an upgrade at once. With 0, an
+        /// upgrade is finalized only by that command.
         pub finalize_after: Duration = hours(24),
         /// The time limit of a graceful shutdown. Unfinished work is left to the next start; no acknowledged
         /// write is lost.
@@ -214,7 +215,8 @@ section! {
         /// The issuer URL of the identity provider, exactly as its tokens have it:
         /// `https://login.example.com/realms/ops`. If empty, OpenID Connect is off.
         pub issuer: String = String::new(),
-        /// The audience (`aud`) that a bearer token must have. If empty, the provider's tokens are no credential.
+        /// The audience (`aud`) that a bearer token must have. If empty, the provider's tokens aren't accepted as
+        /// bearer tokens.
         pub audience: String = String::new(),
         /// The client that people sign in to the web UI with. Its redirect URI is `alerting.external_url`, followed by
         /// `/sign-in/callback`. If empty, nobody can sign in.
@@ -224,20 +226,22 @@ section! {
         /// The audiences that an ID token may have besides `oidc.client_id` and `oidc.audience`, separated by spaces. Zitadel adds
         /// the ids of the project and of its other applications.
         pub trusted_audiences: String = String::new(),
-        /// The scopes that a sign-in asks for, separated by spaces. Some providers name groups only with the scope `groups`.
+        /// The scopes that a sign-in asks for, separated by spaces. Some providers report a person's groups only if the
+        /// scope `groups` is requested.
         pub scopes: String = "openid profile email".into(),
         /// How long a person stays signed in.
         pub session_lifetime: Duration = Duration::from_secs(7 * 24 * 3_600),
         /// The claim that holds a person's groups. Dots select nested fields.
         pub groups_claim: String = "groups".into(),
-        /// The roles of the members of groups, such as `operators=admin@*` or `team-a=rules@team-a`. If there are any, people
-        /// who sign in get no roles from `oidc.roles_claim`. Give a list, or separate the values by commas.
+        /// The roles that the members of each group get, such as `operators=admin@*` or `team-a=rules@team-a`. If this
+        /// list isn't empty, people who sign in get no roles from `oidc.roles_claim`. Give a list, or separate the
+        /// values by commas.
         pub group_roles: GroupRoles = GroupRoles(Vec::new()),
         /// The claim that holds roles, such as `read@team-a` or just `read`. Dots select nested fields:
         /// `realm_access.roles`.
         pub roles_claim: String = "roles".into(),
-        /// The claim that holds the tenants for roles that name none; `*` means all. If empty, such roles
-        /// apply to the tenant `default`.
+        /// The claim that lists the tenants to which roles without a tenant apply; `*` means all tenants. If empty,
+        /// such roles apply to the tenant `default`.
         pub tenants_claim: String = String::new(),
         /// A file with the keys of Prometheus's `http_config`, for connections to the provider. If empty, the
         /// system's certificate authorities are trusted.
@@ -250,9 +254,9 @@ section! {
 section! {
     /// The consensus protocol.
     pub struct RaftConfig {
-        /// How often a node sends heartbeats after one was not answered within this time. While all do, it sends
-        /// one to each peer at up to four times this interval: by default, every 250ms. A response counts if it
-        /// comes within `raft.election_timeout_max`.
+        /// How often a node sends heartbeats after a heartbeat got no response within this time. As long as all
+        /// heartbeats get responses, the node sends them at up to four times this interval: by default, every 250ms. A
+        /// response counts if it arrives within `raft.election_timeout_max`.
         pub heartbeat_interval: Duration = Duration::from_millis(75),
         /// The lower bound of the random time after which a follower that hears nothing from its leader
         /// starts an election.
@@ -260,18 +264,18 @@ section! {
         /// The upper bound of the random time after which a follower that hears nothing from its leader
         /// starts an election.
         pub election_timeout_max: Duration = Duration::from_millis(375),
-        /// How long a shard may lack a majority before writes and linearizable reads get 503 at once instead
-        /// of waiting. For shards that this node doesn't lead, the time of two elections is added.
-        /// While most of the shard's nodes respond, requests wait up to 6 s for a relay.
+        /// How long a shard may lack a majority before writes and linearizable reads get 503 at once instead of
+        /// waiting. For shards that this node doesn't lead, the time of two elections is added. As long as most of the
+        /// shard's nodes respond, requests wait up to 6 s for a third node to relay a broken link.
         pub quorum_timeout: Duration = Duration::from_secs(1),
-        /// How much later a spare, a follower that the majority doesn't need, may get log entries. The delay
-        /// saves CPU. A spare gets them at once if a read waits for them or a commit takes a sixth of this
-        /// time. 0s means no delay.
+        /// How much later a spare may get log entries. A spare is a follower that isn't needed for the majority. The
+        /// delay saves CPU. A spare gets the entries at once if a read waits for them, or if a commit takes a sixth of
+        /// this time. 0s means no delay.
         pub spare_lag: Duration = Duration::from_millis(120),
-        /// If a write or sync of the log takes longer, the disk counts as stalled. The node then hands over
+        /// If a write or sync of the log takes longer than this, the disk counts as stalled. The node then hands over
         /// leadership and refuses writes until the disk has worked normally for the same time.
         pub disk_stall_timeout: Duration = Duration::from_secs(5),
-        /// If a write or sync of the log takes longer, the process exits so that it can be restarted.
+        /// If a write or sync of the log takes longer than this, the process exits so that it can be restarted.
         pub disk_stall_abort: Duration = Duration::from_secs(120),
     }
 }
@@ -299,10 +303,10 @@ section! {
         /// together at this interval, because a round of replication costs about the same for many samples as
         /// for few. A batch of 1 KiB or more waits at most a fifth of this time.
         pub linger: Duration = Duration::from_millis(10),
-        /// How much longer a write may wait for others if that doesn't hold up its sender, which saves CPU at
-        /// low rates. A request waits at most a fifth of the time for which its connection was idle before it.
-        /// The node's own metrics and pushed groups wait up to five times this long, and scrapes up to 1s.
-        /// 0s turns all of these waits off. At most 100ms.
+        /// How much longer a write may wait to be batched with other writes, if the wait doesn't slow down its sender.
+        /// This saves CPU at low rates. A request waits at most a fifth of the time for which its connection was idle
+        /// before the request. The node's own metrics and pushed groups wait up to five times this value, and scrapes
+        /// up to 1s. 0s turns all of these waits off. The maximum is 100ms.
         pub idle_linger: Duration = Duration::from_millis(50),
         /// Maximum number of series whose ids this node caches, at 34 bytes each. Keep it above twice the
         /// number of series that the node receives, or samples cost more CPU. 0 means as many as fit into a
@@ -335,14 +339,14 @@ section! {
         /// How a node chooses among the replicas that may serve a read. If every node holds every shard, as
         /// with three nodes, `local_first` avoids sending samples over the network.
         pub balance: ReadBalance = ReadBalance::LocalFirst,
-        /// Sends a read to a second replica too if one on another node takes longer than 95 % of recent reads. At
-        /// most 5 % of the reads are sent twice.
+        /// Also sends a read to a second replica if the first replica is on another node and takes longer than 95 % of
+        /// recent reads. At most 5 % of the reads are sent twice.
         pub hedge: bool = true,
-        /// Evaluates rates, aggregations and similar parts of a query on the nodes that hold the series, so
-        /// that results are sent instead of samples. It matters only if not every node holds every shard, and
+        /// Evaluates rates, aggregations and similar parts of a query on the nodes that hold the series, so that
+        /// results are sent instead of samples. It matters only if some node lacks a replica of some shard, and it
         /// doesn't change results.
         pub push_down: bool = true,
-        /// Maximum size of the body of a query or of a remote read request, as it is sent.
+        /// Maximum size of the body of a query or of a remote read request, before decompression.
         pub max_request_bytes: ByteSize = ByteSize::mib(10),
         /// Maximum memory for the bodies and long URLs of read requests that are not answered yet. Beyond it,
         /// clients get 503. The last eighth is kept for requests of at most 16 KiB.
@@ -354,13 +358,13 @@ section! {
         /// Maximum memory for one query. 0 means a third of `memory.budget_bytes`. All queries except the
         /// largest share a sixth of that budget, and wait for memory within their timeout.
         pub max_memory_bytes_per_query: ByteSize = ByteSize(0),
-        /// Maximum number of queries that are evaluated at once. Further queries wait, within their timeout, and a
-        /// free slot goes to the tenant with the fewest running queries. An eighth of the slots, rounded down, is kept
-        /// for tenants that run none.
+        /// Maximum number of queries that are evaluated at once. Further queries wait, within their timeout, and a free
+        /// slot goes to the tenant with the fewest running queries. An eighth of the slots, rounded down, is reserved
+        /// for tenants that have no running query.
         pub max_concurrent: u32 = 20,
-        /// Maximum number of queries of a tenant that wait for a slot, and likewise of its reads of traces. Further
-        /// ones get 503 at once. 0 means a quarter of the HTTP connections that the node may have, so that one tenant
-        /// can't occupy them all.
+        /// Maximum number of queries of a tenant that wait for a slot. The same limit applies to the tenant's reads of
+        /// traces. Further requests get 503 at once. 0 means a quarter of the HTTP connections that the node may have,
+        /// so that one tenant can't occupy them all.
         pub max_waiting_per_tenant: u32 = 0,
         /// Maximum number of threads that evaluate one query. All running queries together use no more
         /// threads than there are cores.
@@ -395,7 +399,8 @@ section! {
     pub struct FlushConfig {
         /// The longest time between two flushes of a shard.
         pub interval: Duration = Duration::from_secs(900),
-        /// The size of a shard's log at which the shard is flushed before the interval is over. It is at most a sixteenth of the disk space above the reserve.
+        /// The size of a shard's log at which the shard is flushed before the interval is over. The size in effect is
+        /// at most a sixteenth of the disk space above the reserve.
         pub log_bytes: ByteSize = ByteSize::mib(256),
         /// Maximum number of stored bytes that compaction reads per second.
         pub compaction_rate: ByteSize = ByteSize::mib(8),
@@ -419,8 +424,8 @@ section! {
         /// How far in the past PromQL rule groups without their own `query_offset` are evaluated, so that late
         /// samples still count.
         pub query_offset: Duration = Duration::ZERO,
-        /// How far in the past LogQL rule groups without their own `query_offset` are evaluated, so that the
-        /// lines which shippers still hold in their batches count.
+        /// How far in the past LogQL rule groups without their own `query_offset` are evaluated, so that lines which
+        /// log shippers are still batching arrive in time to be counted.
         pub logql_query_offset: Duration = Duration::from_secs(10),
         /// Maximum number of rules of a tenant.
         pub max_rules: u32 = 10_000,
@@ -486,9 +491,11 @@ impl ScrapingConfig {
 section! {
     /// Memory.
     pub struct MemoryConfig {
-        /// The resident memory above which this node has no room for writes, until it uses a tenth less. They get 503
-        /// if most replicas of a shard have none. 0 means half of the machine's memory or of the cgroup's limit. RocksDB's caches and buffers take up
-        /// to a quarter of it, and it limits the rules, alerts, silences and dashboards of all tenants. The memory of queries is additional: see `read.max_memory_bytes_per_query`.
+        /// The resident memory above which this node has no room for writes. It has room again when it uses a tenth
+        /// less. Writes to a shard get 503 if most of its replicas have no room. 0 means half of the machine's memory
+        /// or of the cgroup's limit. RocksDB's caches and buffers take up to a quarter of the budget. The budget also
+        /// limits the rules, alerts, silences and dashboards of all tenants. The memory of queries is additional: see
+        /// `read.max_memory_bytes_per_query`.
         pub budget_bytes: ByteSize = ByteSize(0),
     }
 }
@@ -497,12 +504,12 @@ impl Config {
     /// The PromQL features that are enabled.
     pub fn query_features(&self) -> Features {
         let mut features = self.read.enable_features.0;
-        // Start timestamps are only stored in order to be used.
+        // Storing start timestamps implies that queries use them, because there is no other reason to store them.
         features.use_start_timestamps |= self.write.start_timestamps;
         features
     }
 
-    /// Where others reach this node's HTTP.
+    /// Returns the address at which others reach this node's HTTP API.
     pub fn advertised_http(&self) -> HostPort {
         let from_peers = || self.own_peer().and_then(|peer| peer.http.clone());
         self.http_advertise
@@ -511,7 +518,7 @@ impl Config {
             .unwrap_or_else(|| self.http_listen.into())
     }
 
-    /// Where others reach this node's gRPC.
+    /// Returns the address at which others reach this node's gRPC API.
     pub fn advertised_grpc(&self) -> HostPort {
         let from_peers = || self.own_peer().map(|peer| peer.grpc.clone());
         self.grpc_advertise
@@ -525,7 +532,7 @@ impl Config {
         self.peers.0.iter().find(|peer| peer.id == self.node_id)
     }
 
-    /// All nodes that form the cluster, this one included, by id. Each has its zone and weight.
+    /// Returns all nodes that form the cluster, including this one, ordered by id. Each has its zone and weight.
     pub fn cluster_nodes(&self) -> Vec<Peer> {
         let own = Peer {
             id: self.node_id,
@@ -562,7 +569,7 @@ impl Config {
             .unwrap_or(self.weight)
     }
 
-    /// The address that takes both OpenTSDB's lines and HTTP, as OpenTSDB does.
+    /// Returns the address that accepts both OpenTSDB's telnet protocol and HTTP, like the port of OpenTSDB itself.
     pub fn shared_opentsdb_address(&self) -> Option<SocketAddr> {
         self.sockets
             .opentsdb_listen
@@ -592,8 +599,8 @@ impl Config {
 }
 
 impl Config {
-    /// Whether `insecure` lets every request in. It doesn't if a source of credentials is configured, as it may be
-    /// behind a proxy that terminates TLS.
+    /// Whether `insecure` admits every request without a credential. This is false if a source of credentials is
+    /// configured, because the node may then be behind a proxy that terminates TLS.
     pub fn admits_everybody(&self) -> bool {
         self.insecure && !self.has_source_of_credentials()
     }
@@ -607,8 +614,8 @@ impl Config {
         !self.oidc.issuer.is_empty() || self.credentials_dir.is_some()
     }
 
-    /// Returns the stores that archived data is read from, in order of preference. A restored cluster finds the data
-    /// where its backup was, until `store.url` has a copy.
+    /// Returns the stores that archived data is read from, in order of preference. A restored cluster reads the data
+    /// from the store that it was restored from, until `store.url` has a copy.
     pub fn archive_urls(&self) -> Vec<&StoreUrl> {
         let configured = [&self.store.url, &self.store.read_only_url, &self.restore_from];
         let mut urls = Vec::from_iter(configured.into_iter().flatten());

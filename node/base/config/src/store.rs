@@ -9,7 +9,8 @@ use crate::setting::{Setting, leaf, section, wrong};
 use crate::values::ByteSize;
 
 const EXPECTED: &str = "an absolute path, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or azure://CONTAINER/PREFIX";
-/// The length of a URL is limited because the cluster's state holds the URLs of waiting backups.
+/// The maximum length of a store's URL. It is limited because the cluster's state holds the URLs of requested backups
+/// that haven't run yet.
 const MAX_URL_BYTES: usize = 1_024;
 
 section! {
@@ -21,15 +22,15 @@ section! {
         /// A store from which archived data is read, and to which nothing is written. It is for a node without
         /// `url`, such as one that reads a copy of a data directory.
         pub read_only_url: Option<StoreUrl> = None,
-        /// A file with the key that encrypts the backups: a line of at least 32 random characters, as
-        /// `openssl rand -base64 32` prints it. Without this key, no backup can be restored. To change the
-        /// key, put the new one in a line above it.
+        /// A file with the key that encrypts the backups: a line of at least 32 random characters, as `openssl rand
+        /// -base64 32` prints it. Without this key, no backup can be restored. To change the key, put the new key in a
+        /// line above the old one.
         pub key_file: Option<PathBuf> = None,
         /// With false, a store needs no `key_file`. Whoever can read the store can then read all samples,
         /// and the passwords of receivers and scrape jobs.
         pub encrypt: bool = true,
-        /// The URL of the bucket's server, such as `https://minio.example.com:9000`. If empty, it is that of
-        /// Amazon, Google or Microsoft.
+        /// The URL of the bucket's server, such as `https://minio.example.com:9000`. If empty, the standard endpoint of
+        /// Amazon, Google or Microsoft is used.
         pub endpoint: String = String::new(),
         /// The region of an S3 bucket. If empty, it is `AWS_REGION`, or else `us-east-1`.
         pub region: String = String::new(),
@@ -44,8 +45,9 @@ section! {
         pub http_config_file: Option<PathBuf> = None,
         /// The rate at which this node reads its data for a backup. With 0, there is no limit.
         pub bytes_per_second: ByteSize = ByteSize::mib(128),
-        /// The disk space in `data_dir` for what queries have read from the archive. With 0, it is a twentieth of the
-        /// disk, and at most 16 GiB. The cache is empty after a start, and shrinks when the disk fills.
+        /// The disk space in `data_dir` for caching data that queries have read from the archive. With 0, it is a
+        /// twentieth of the disk, and at most 16 GiB. The cache is empty after a start, and shrinks when the disk
+        /// fills.
         pub cache_bytes: ByteSize = ByteSize(0),
     }
 }
@@ -53,14 +55,14 @@ section! {
 section! {
     /// The schedule of backups.
     pub struct BackupConfig {
-        /// The time between two backups. With 0, they are made only on request and before deletions.
+        /// The time between two backups. With 0, backups are made only on request and before deletions.
         pub interval: Duration = Duration::from_secs(3_600),
-        /// The last backup of each hour is kept, for this many hours that have one.
+        /// The number of hours for which the last backup of the hour is kept. Hours without a backup don't count.
         pub keep_hourly: u32 = 48,
-        /// The last backup of each day is kept, for this many days that have one. Backups that were made on
-        /// request or before a deletion are kept for this many days too.
+        /// The number of days for which the last backup of the day is kept. Days without a backup don't count. Backups
+        /// that were made on request or before a deletion are kept for this many days too.
         pub keep_daily: u32 = 14,
-        /// The last backup of each week is kept, for this many weeks that have one.
+        /// The number of weeks for which the last backup of the week is kept. Weeks without a backup don't count.
         pub keep_weekly: u32 = 8,
     }
 }
@@ -72,11 +74,11 @@ pub enum StoreUrl {
     Directory(PathBuf),
     /// A bucket, or a container of Azure.
     Bucket {
-        /// Whose API it has.
+        /// The provider whose API the bucket has.
         provider: Provider,
-        /// Its name.
+        /// The bucket's name.
         bucket: String,
-        /// What the names of all objects begin with, without a slash at either end. It may be empty.
+        /// The common prefix of all object names, without a slash at either end. It may be empty.
         prefix: String,
     },
 }
@@ -105,8 +107,8 @@ impl Provider {
 }
 
 impl StoreUrl {
-    /// Whether the store is `dir` or a directory below it. Links are not followed, because the store may be a mount
-    /// that hangs.
+    /// Whether the store is `dir` or a directory below it. Symbolic links are not resolved, because the store may be on
+    /// a mount that hangs.
     pub fn is_inside(&self, dir: &Path) -> bool {
         let dir = std::path::absolute(dir);
         matches!((self, dir), (StoreUrl::Directory(store), Ok(dir)) if store.starts_with(&dir))

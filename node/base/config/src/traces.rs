@@ -15,8 +15,8 @@ section! {
         /// retention ends. With 0, spans and lines share a quarter of the disk; set it if the nodes have disks of
         /// different sizes.
         pub max_disk_bytes: ByteSize = ByteSize(0),
-        /// The most reads of spans that this node runs at once. A tenant gets half of them, and a
-        /// search needs one for each group.
+        /// Maximum number of reads of spans that this node runs at once. One tenant may use half of them. A search
+        /// needs one read for each span group.
         pub max_concurrent_reads: u32 = 6,
         /// The time between two samples of the metrics that are computed from spans.
         pub metrics_interval: Duration = Duration::from_secs(15),

@@ -1,4 +1,4 @@
-//! The kinds of values that configurations have besides numbers, texts and times: sizes, addresses, choices.
+//! The types of configuration values other than numbers, strings and durations, such as sizes, addresses and choices.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -69,7 +69,8 @@ impl Setting for OptionalSha256 {
         let bytes: Option<Vec<u8>> = text.as_bytes().chunks(2).map(byte).collect();
         let hash = bytes.and_then(|bytes| bytes.try_into().ok());
         if hash.is_none() && !text.is_empty() {
-            // The text is not shown: it may be the token itself.
+            // The message doesn't repeat the text, because the user may have given the token itself instead of its
+            // hash.
             return Err(format!("expected {}", self.expected()));
         }
         self.0 = hash;
@@ -83,7 +84,7 @@ impl Setting for OptionalSha256 {
     }
 }
 
-/// A number of bytes. Written with a unit, `64MiB`, or plain.
+/// A number of bytes. It is written with a unit, such as `64MiB`, or as a plain number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ByteSize(pub u64);
 
@@ -161,11 +162,11 @@ impl Setting for ByteSize {
 pub struct HostPort {
     /// Name or IP address; an IPv6 address without its brackets.
     pub host: String,
-    /// Never 0.
+    /// The port, which is never 0.
     pub port: u16,
 }
 
-/// What [`HostPort::parse`] takes.
+/// The description of what [`HostPort::parse`] accepts, for error messages.
 pub(super) const HOST_PORT: &str =
     "an address that others can dial, like quorate-1.example.com:7401 or 10.0.0.1:7401";
 
@@ -260,7 +261,7 @@ impl Setting for Option<HostPort> {
     }
 }
 
-/// Reads and shows a value by its names.
+/// Implements parsing and formatting for a type whose values have names.
 macro_rules! named {
     ($name:ident, $expected:literal) => {
         impl Setting for $name {
@@ -293,7 +294,7 @@ macro_rules! choice {
                 match self { $($name::$variant => $text,)+ }
             }
 
-            /// The value of this name.
+            /// Returns the value that has this name.
             pub fn from_name(text: &str) -> Option<$name> {
                 match text { $($text => Some($name::$variant),)+ _ => None }
             }
@@ -304,7 +305,7 @@ macro_rules! choice {
 }
 
 choice! {
-    /// How a node chooses among peers that could all serve.
+    /// How a node chooses among peers that could all serve a request.
     Balance, "round_robin, weighted, random or least_loaded",
     /// Each in turn.
     RoundRobin = "round_robin",
@@ -319,7 +320,7 @@ choice! {
 choice! {
     /// How a node chooses among replicas that may serve a read.
     ReadBalance, "local_first, round_robin, weighted, random or least_loaded",
-    /// This node's own replica while it can keep the read's promise, else the others in turn.
+    /// This node's own replica if it is fresh enough for the read level, and otherwise the other replicas in turn.
     LocalFirst = "local_first",
     /// Each in turn.
     RoundRobin = "round_robin",
@@ -346,11 +347,11 @@ choice! {
 }
 
 choice! {
-    /// An end of a partition of Kafka.
+    /// The end of a Kafka partition at which consuming starts.
     KafkaStart, "earliest or latest",
-    /// Its oldest message.
+    /// The partition's oldest message.
     Earliest = "earliest",
-    /// The next message that comes.
+    /// The next message that arrives.
     Latest = "latest",
 }
 
@@ -359,11 +360,11 @@ choice! {
     SaslMechanism, "none, PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
     /// No SASL. A client certificate may still identify the node.
     None = "none",
-    /// It sends the password.
+    /// The node sends the password.
     Plain = "PLAIN",
-    /// It proves that it knows the password.
+    /// The node proves that it knows the password without sending it, using SHA-256.
     ScramSha256 = "SCRAM-SHA-256",
-    /// The same with a longer hash.
+    /// The node proves that it knows the password without sending it, using SHA-512.
     ScramSha512 = "SCRAM-SHA-512",
 }
 
@@ -374,7 +375,7 @@ choice! {
     LogFormat, "text or json",
     /// Plain text.
     Text = "text",
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json = "json",
 }
 
@@ -385,7 +386,8 @@ pub struct LogFilter(pub String);
 impl Setting for LogFilter {
     fn set(&mut self, text: &str) -> Result<(), String> {
         let levels = ["off", "error", "warn", "info", "debug", "trace"];
-        // `EnvFilter` takes any word for a module's name, so that a misspelt level would silence the log.
+        // Check the levels here, because `EnvFilter` treats any unknown word as a module's name. A misspelt level would
+        // silence the log.
         let known = text.split(',').all(|part| match part.rsplit_once('=') {
             Some((_, level)) => levels.contains(&level),
             None => levels.contains(&part),
@@ -404,7 +406,7 @@ impl Setting for LogFilter {
     }
 }
 
-/// Names of PromQL's experimental parts, separated by commas.
+/// The names of experimental PromQL features, separated by commas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QueryFeatures(pub Features);
 
@@ -426,7 +428,7 @@ impl Setting for QueryFeatures {
     }
 }
 
-/// A regular expression on origins.
+/// A regular expression that matches the origins of web pages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OriginPattern(pub String);
 

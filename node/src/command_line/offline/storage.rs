@@ -88,7 +88,8 @@ fn verify(selection: &DirArgs) -> anyhow::Result<()> {
         print::note(format_args!(
             "the logs can't be read, so lost records may go unnoticed: {error}"
         ));
-        // Damage of the journal may have been counted already.
+        // Count damage only if no problem has been counted yet, because opening the database may have counted the same
+        // damage of the journal.
         problems = problems.max(u64::from(error.kind() == io::ErrorKind::InvalidData));
         BTreeMap::new()
     });
@@ -122,7 +123,7 @@ fn verify(selection: &DirArgs) -> anyhow::Result<()> {
 }
 
 /// Returns how far the log of each replica is purged. A replica that has left its group is omitted, because its data is
-/// erased before its log.
+/// erased before its log is.
 fn purged(db: &quorate_cluster::Db) -> io::Result<BTreeMap<LogKey, LogPosition>> {
     let logs = inspect_logs(db, |_, _, _, _| ControlFlow::Break(()))?;
     let purged = logs

@@ -32,7 +32,7 @@ pub(super) struct Secret {
 }
 
 impl Secret {
-    /// Opens the CA for a pod whose data belongs to the cluster `stored`.
+    /// Opens the CA for a pod that has data. `stored` is the id of the cluster that the data belongs to.
     pub(super) fn open(&self, stored: &str) -> anyhow::Result<Authority> {
         let (mut authority, ids) = Authority::open_foreign(&self.dir)?;
         let cluster = ids.open(stored);
@@ -48,13 +48,13 @@ impl Secret {
     }
 }
 
-/// The certificates of the node and of the administrator, who reaches them with `kubectl exec`.
+/// The certificates of the node and of the administrator. The administrator uses theirs through `kubectl exec`.
 pub(super) struct Certificates {
     secret: Secret,
     folder: PathBuf,
     node: u64,
     hosts: Vec<String>,
-    /// The authority that has signed last.
+    /// The authority that signed the current certificates.
     signer: Authority,
     signed_ms: i64,
 }
@@ -127,7 +127,8 @@ impl Certificates {
             self.signer = authority;
             self.signed_ms = 0;
         }
-        // A negative age also renews: after the clock was set back, the certificates aren't valid yet.
+        // Also renew if the age is negative. That happens after the clock was set back, and the certificates then
+        // aren't valid yet.
         if (0..RENEW_AFTER_MS).contains(&(now_ms - self.signed_ms)) {
             return Ok(());
         }

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use super::hooks::ObjectArgs;
 
 const SIZE: &str = "/spec/resources/requests/storage";
-/// The chart gives the claim template of a single pod this annotation, so that Kubernetes refuses to scale it.
+/// The annotation that the chart puts on the claim template if there is only one pod. Claim templates are immutable, so
+/// Kubernetes then refuses a release with more pods.
 const SINGLE_POD: &str = "quorate/single-pod";
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long the garbage collector may take to orphan the pods.
@@ -28,7 +29,8 @@ pub(in crate::command_line) struct GrowArgs {
     /// The number of pods after the change.
     #[arg(long)]
     replicas: u64,
-    /// Accept a smaller size, as a rollback may have. The claims stay as they are, and only new ones get it.
+    /// Accept a smaller size, which a rollback may request. Existing claims stay as they are, and only new claims get
+    /// the smaller size.
     #[arg(long)]
     allow_smaller: bool,
 }
@@ -70,8 +72,8 @@ pub(super) async fn grow(args: &GrowArgs) -> anyhow::Result<()> {
         set => Some(set.with_context(|| format!("can't read the StatefulSet {name}"))?),
     };
     let Some(template) = set.as_ref().map(|set| &set["spec"]["volumeClaimTemplates"][0]) else {
-        // Enlarge the claims anyway. They outlast their StatefulSet, and the next change would see no difference in
-        // size to act on.
+        // Enlarge the claims even without a StatefulSet. Claims outlive their StatefulSet, and the next change would
+        // find no difference in size and so wouldn't enlarge them.
         enlarge_claims(&api, args).await?;
         return print::line("There is no StatefulSet yet.");
     };

@@ -78,8 +78,8 @@ pub(in crate::command_line) struct RecordArgs {
 
 impl ObjectArgs {
     /// Creates the object. If it already exists, applies `patch` instead, if there is one. The API server decides
-    /// whether it exists, so neither rendering the chart nor a race can replace a secret. Returns whether the object is
-    /// new.
+    /// whether the object exists, so an existing secret can't be replaced by rendering the chart again or by a race.
+    /// Returns whether the object is new.
     async fn create(&self, plural: &str, object: &Value, patch: Option<&Value>) -> anyhow::Result<bool> {
         let (api, path) = (
             ApiServer::of_pod()?,

@@ -45,7 +45,7 @@ pub(super) enum StatefulSetCommand {
     CreateToken(TokenArgs),
     /// Before a change: write the certificate of the cluster's CA into a ConfigMap, for clients.
     PublishCa(PublishArgs),
-    /// Before a change: enlarge the volumes, and delete the StatefulSet without its pods if its size changes.
+    /// Before a change: enlarge the volumes. If their size changes, also delete the StatefulSet but keep its pods.
     Grow(GrowArgs),
     /// Issue the administrator's certificate, for the other steps of a hook.
     Login(LoginArgs),
@@ -76,13 +76,13 @@ pub(super) struct NodeArgs {
     /// The pod's name in the DNS, such as quorate-1.quorate-nodes.monitoring.svc.cluster.local. Pods count from 1.
     #[arg(long, value_name = "HOST")]
     pod: Pod,
-    /// The pod's addresses, separated by commas. The node listens on all addresses of their families.
+    /// The pod's addresses, separated by commas. The node listens on all addresses of the same IP versions.
     #[arg(long, value_delimiter = ',', value_name = "IP")]
     pod_ips: Vec<IpAddr>,
     /// A file with the number of pods.
     #[arg(long, value_name = "FILE")]
     replicas_file: PathBuf,
-    /// The pod's persistent volume. The node's data directory is node-ID in it.
+    /// The pod's persistent volume. The node's data is in its subdirectory node-ID.
     #[arg(long, value_name = "DIR")]
     volume: PathBuf,
     /// A directory with the entries of the chart's ConfigMap, which say whether empty pods may bootstrap a cluster.
@@ -180,7 +180,7 @@ fn listen_keys(pod_ips: &[IpAddr]) -> [(&'static str, String); 2] {
 
 fn check(args: &CheckArgs) -> anyhow::Result<()> {
     let plan = Plan::Form((1..=args.replicas).collect());
-    // Loading opens no directory, so these only have to be set.
+    // Placeholder paths suffice, because loading the configuration opens no directory.
     let mut own = vec![
         ("data_dir", "/data".into()),
         ("certificates_dir", "/certificates".into()),
@@ -196,7 +196,8 @@ async fn run_node(args: Arc<NodeArgs>) -> anyhow::Result<()> {
         None => None,
     };
     let (id, decision, certificates) = decide(&args, &volume).await?;
-    // A failure is only a warning: a volume that another user id has written may be usable only through its group.
+    // A failure is only a warning, because a volume that was written under another user id may be accessible only
+    // through its group permissions.
     if let Err(error) = volume.close_to_others(id) {
         print::note(format_args!("warning: {}", with_causes(error.as_ref())));
     }
@@ -282,8 +283,8 @@ async fn decide_again(args: &NodeArgs, certificates: &Path) -> anyhow::Result<Op
 }
 
 /// Restarts an empty node whose decision is outdated, because other pods have started, or the ConfigMap or the CA has
-/// changed. This is safe, because bootstrapping and joining may be interrupted at any point. Once the node is a member,
-/// this erases the data of the pod's removed nodes, where that is allowed.
+/// changed. A restart is safe, because bootstrapping and joining may be interrupted at any point. After the node has
+/// become a member, this function erases the data of the pod's removed nodes, if that is allowed.
 async fn await_cluster(
     args: Arc<NodeArgs>,
     volume: Volume,

@@ -1,5 +1,5 @@
-//! `make test-long`: builds what the long tier needs, runs its steps, and prints one table. The results are kept
-//! by commit, so the next call continues where this one was stopped.
+//! `make test-long`: builds what the long-running tests need, runs their steps, and prints one table. The results are
+//! stored per commit, so an interrupted run continues when it is started again.
 
 mod journal;
 mod key;
@@ -68,7 +68,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Returns whether nothing has failed and nothing is left.
+/// Runs the steps, and returns whether all of them have run and none has failed.
 fn run(args: Args) -> Result<bool> {
     let runtime = Runtime::new()?;
     let stop = stop_on_signals(&runtime)?;
@@ -143,7 +143,8 @@ fn stop_on_signals(runtime: &Runtime) -> Result<Arc<AtomicBool>> {
     let _entered = runtime.enter();
     let stop = Arc::new(AtomicBool::new(false));
     let mut kinds = vec![SignalKind::interrupt(), SignalKind::terminate()];
-    // A handler for SIGHUP would override `nohup`. Under `nohup`, neither output is a terminal.
+    // Handle SIGHUP only if an output is a terminal. Under `nohup` neither output is one, and a handler would override
+    // `nohup`.
     if std::io::stdout().is_terminal() || std::io::stderr().is_terminal() {
         kinds.push(SignalKind::hangup());
     }

@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Counts of firing alerts and of rules. Its size doesn't grow with their number. Alerts with the severity `none`
-/// count only for failing receivers.
+/// Counts of firing alerts and of rules. The size of this summary doesn't grow with the number of alerts or rules.
+/// Alerts with the severity `none` are counted only in the failing receivers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AlertCounts {
@@ -18,9 +18,9 @@ pub struct AlertCounts {
     pub suppressed: usize,
     /// Alerts with the severity `critical`, `page` or `error`.
     pub critical: usize,
-    /// Those of them that are unhandled.
+    /// The critical alerts that are unhandled.
     pub unhandled_critical: usize,
-    /// The highest severities.
+    /// The counts of the highest severities.
     pub severities: Vec<SeverityCount>,
     /// The integrations whose last attempt to deliver a firing alert has failed.
     pub failing_receivers: Vec<FailingReceiver>,
@@ -32,18 +32,19 @@ pub struct AlertCounts {
     pub new_rules: usize,
     /// Rules that don't fail, but whose last evaluation is overdue.
     pub late_rules: usize,
-    /// Why no rules are evaluated or no notifications are sent. While it is set, the counts may be out of date.
+    /// The reason why no rules are evaluated or no notifications are sent. While there is such a reason, the counts may
+    /// be out of date.
     pub stoppage: Option<String>,
 }
 
 /// The alerts of one severity.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SeverityCount {
-    /// The label's value in lower case; empty if it is absent.
+    /// The value of the label `severity` in lower case, or empty for alerts without that label.
     pub severity: String,
-    /// How many fire.
+    /// The number of firing alerts with this severity.
     pub firing: usize,
-    /// How many of them are unhandled.
+    /// The number of these alerts that are unhandled.
     pub unhandled: usize,
 }
 
@@ -55,8 +56,8 @@ pub struct FailingReceiver {
     pub receiver: String,
     /// The kind of the integration, such as `slack`.
     pub integration: String,
-    /// How many deliveries of alerts wait for it.
+    /// The number of alert deliveries that are waiting for this integration.
     pub alerts: usize,
-    /// The last error for one of them.
+    /// The last error of one of these deliveries.
     pub last_error: String,
 }

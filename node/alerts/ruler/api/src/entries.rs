@@ -1,4 +1,5 @@
-//! Joins what rules and the routing know of each alert, and orders the alerts for people.
+//! Combines the state that each alert has in its rule and in the routing of notifications, and sorts alerts for
+//! display.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -13,35 +14,35 @@ use serde::Serialize;
 use crate::requests::{DispatchedAlert, LoadedGroup};
 use quorate_alerting::notify::Severity;
 
-/// How much attention an alert needs, the most first.
+/// How much attention an alert needs. The most urgent variant comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Urgency {
-    /// It fires with the severity `critical`, `page` or `error`.
+    /// The alert fires with the severity `critical`, `page` or `error`.
     Critical,
-    /// It fires.
+    /// The alert fires.
     Firing,
-    /// It is silenced or inhibited.
+    /// The alert is silenced or inhibited.
     Suppressed,
-    /// Its condition holds, but not yet for as long as its rule demands.
+    /// The alert's condition holds, but not yet for as long as its rule requires.
     Pending,
-    /// It has the severity `none`, as a Watchdog has: it is meant to fire.
+    /// The alert has the severity `none`, which means that it is meant to fire, like a Watchdog.
     Expected,
 }
 
-/// An alert, with what its rule and what the routing know of it.
+/// An alert, with its state in its rule and in the routing of notifications.
 pub struct Entry<'a> {
-    /// Its labels, with the external ones once it is routed.
+    /// The alert's labels. After the alert is routed, they include the external labels.
     pub labels: &'a Labels,
-    /// Its annotations, with their templates expanded.
+    /// The alert's annotations, with their templates expanded.
     pub annotations: &'a BTreeMap<String, String>,
-    /// When it became active, in Unix milliseconds.
+    /// When the alert became active, in Unix milliseconds.
     pub since_ms: i64,
-    /// Alerts that others post have none.
+    /// The alert's rule, and the alert's state in that rule. `None` for an alert that was posted from outside.
     pub rule: Option<(&'a Rule, &'a ActiveAlert)>,
-    /// That of its rule, if it has one.
+    /// The group of the alert's rule, if the alert has a rule.
     pub group: Option<&'a RuleGroup>,
-    /// Pending alerts have none.
+    /// The alert's routing state. `None` for a pending alert.
     pub routed: Option<&'a DispatchedAlert>,
 }
 
@@ -57,7 +58,7 @@ impl Entry<'_> {
         }
     }
 
-    /// Whether the alert waits for the `for` of its rule.
+    /// Whether the alert is still waiting for the `for` duration of its rule to pass.
     pub fn is_pending(&self) -> bool {
         self.rule
             .is_some_and(|(_, alert)| alert.state == AlertState::Pending)
@@ -72,7 +73,8 @@ impl Entry<'_> {
         self.routed?.acknowledgement.as_deref()
     }
 
-    /// Whether the alert fires, isn't one that is meant to fire, and is neither acknowledged nor suppressed.
+    /// Whether the alert fires and is neither acknowledged nor suppressed. An alert that is meant to fire is never
+    /// unhandled.
     pub fn is_unhandled(&self) -> bool {
         matches!(self.urgency(), Urgency::Critical | Urgency::Firing) && self.acknowledgement().is_none()
     }
@@ -89,7 +91,7 @@ impl Entry<'_> {
         receivers.map(|(name, _)| name.as_str())
     }
 
-    /// The labels as a search sees them: `a=b, c=d`.
+    /// Returns the labels as the text that searches match against: `a=b, c=d`.
     pub fn text(&self) -> String {
         let pairs = self.labels.iter().map(|(name, value)| format!("{name}={value}"));
         pairs.collect::<Vec<_>>().join(", ")
@@ -100,8 +102,8 @@ fn name_of(labels: &Labels) -> &str {
     labels.get("alertname").unwrap_or_default()
 }
 
-/// Joins the alerts of rules with the routed alerts, so that each appears once. A routed alert has the external labels
-/// besides those of its rule's alert.
+/// Joins the alerts of rules with the routed alerts, so that each alert appears once. A routed alert has the labels of
+/// the rule's alert, plus the external labels.
 pub fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAlert]) -> Vec<Entry<'a>> {
     let mut entries = Vec::new();
     let mut firing: HashMap<&Labels, usize> = HashMap::new();
@@ -154,8 +156,8 @@ pub fn entries<'a>(groups: &'a [LoadedGroup], routed: &'a [DispatchedAlert]) -> 
     entries
 }
 
-/// Returns up to `limit` of the most urgent alerts, the oldest first. Among equally urgent ones the alert names take
-/// turns, so that the storm of one rule hides no other.
+/// Returns up to `limit` of the most urgent alerts. Equally urgent alerts are taken round-robin by alert name, oldest
+/// first, so that many alerts of one rule don't hide those of other rules.
 pub fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> {
     entries.order_by_key(|entry| entry.since_ms);
     let mut turns: HashMap<(Urgency, &str), usize> = HashMap::new();
@@ -170,12 +172,13 @@ pub fn most_urgent(mut entries: Vec<Entry<'_>>, limit: usize) -> Vec<Entry<'_>> 
     ranked.into_iter().take(limit).map(|(_, entry)| entry).collect()
 }
 
-/// Sorts firing alerts first, then by severity, then those that nobody handles first, and then the newest first.
+/// Sorts the alerts by these criteria, in order: firing before pending, higher severity first, unhandled before
+/// handled, and newest first.
 pub fn sort_by_severity(entries: &mut [Entry<'_>]) {
     entries.order_by_cached_key(|entry| {
         let handling = (entry.is_suppressed(), entry.acknowledgement().is_some());
-        // The start of the firing is used, because an alert with a long `for` has been active for long when it begins
-        // to fire.
+        // Sort by the time at which the alert began to fire. An alert with a long `for` became active much earlier, and
+        // would otherwise look old.
         let began_ms = entry
             .routed
             .map_or(entry.since_ms, |routed| routed.alert.starts_at_ms);

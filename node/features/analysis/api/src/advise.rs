@@ -1,4 +1,4 @@
-//! What could be dropped, slowed down or moved: `/api/v1/analysis/advise`.
+//! Advice on what could be dropped, scraped less often or moved: `/api/v1/analysis/advise`.
 
 use quorate_api::ApiError;
 use quorate_proto::ErrorCode;
@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 /// Which advice is wanted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AdviseParams {
-    /// The most lines of each kind.
+    /// The maximum number of pieces of advice of each kind.
     pub limit: usize,
-    /// How long a metric must have been unread, and an alert firing or silent, in milliseconds.
+    /// How long a metric must have been unread, or an alert must have been always or never firing, to be reported. In
+    /// milliseconds.
     pub history_ms: i64,
     /// Whether the caller may read every tenant, and so gets advice about the cluster.
     pub reads_all: bool,
@@ -22,7 +23,7 @@ impl AdviseParams {
     pub const DEFAULT_LIMIT: usize = 10;
     /// The largest `limit`.
     pub const MAX_LIMIT: usize = 100;
-    /// The default of `history_ms`. Weekly reports read their metrics within it.
+    /// The default of `history_ms`. It is a week, so that metrics which only weekly reports read don't count as unused.
     pub const DEFAULT_HISTORY_MS: i64 = 7 * DAY_MS;
     /// The largest `history_ms`.
     pub const MAX_HISTORY_MS: i64 = 366 * DAY_MS;
@@ -48,48 +49,49 @@ impl AdviseParams {
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "AdviceReport")]
 pub struct Report {
-    /// By kind, the largest saving first.
+    /// The advice, ordered by kind, and within a kind with the largest saving first.
     pub advice: Vec<Advice>,
     /// For the user: what couldn't be assessed, and why.
     pub warnings: Vec<String>,
 }
 
-/// One line of advice.
+/// One piece of advice.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Advice {
     /// What was found.
     pub kind: Kind,
-    /// What it is about: a metric, a label, a job, a shard or an alert.
+    /// What the advice is about: a metric, a label, a job, a shard or an alert.
     pub subject: String,
     /// What was measured.
     pub evidence: String,
-    /// What following it saves.
+    /// What is saved if the advice is followed.
     pub saving: String,
-    /// The number in `saving`, in the unit of its kind.
+    /// The number in `saving`. Its unit depends on `kind`.
     pub amount: u64,
-    /// The command or the snippet that does it. Lines that begin with `#` say where it goes.
+    /// The command or the configuration snippet that carries out the advice. Lines that begin with `#` say where the
+    /// snippet belongs.
     pub action: String,
 }
 
-/// The kinds of advice, in the order of a report, with the unit of `amount`.
+/// The kinds of advice, in the order in which a report lists them. Each has its own unit of `amount`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "AdviceKind")]
 pub enum Kind {
-    /// Nothing reads a metric. Series.
+    /// Nothing reads a metric. The amount is a number of series.
     UnusedMetric,
-    /// A label multiplies the series of a metric. Series.
+    /// A label multiplies the series of a metric. The amount is a number of series.
     CostlyLabel,
-    /// The series of a metric keep being replaced. Series a day.
+    /// The series of a metric keep being replaced. The amount is in series per day.
     Churn,
-    /// A shard has far more series than the others. Series.
+    /// A shard has far more series than the others. The amount is a number of series.
     HotShard,
-    /// A job could be scraped half as often. Samples a day.
+    /// A job could be scraped half as often. The amount is in samples per day.
     ScrapeInterval,
-    /// An alert never stops firing. Alerts.
+    /// An alert never stops firing. The amount is a number of alerts.
     AlwaysFiring,
-    /// The expression of an alert holds at no step of the history. Evaluations a day.
+    /// The expression of an alert was never true in the examined period. The amount is in evaluations per day.
     NeverFiring,
 }
 

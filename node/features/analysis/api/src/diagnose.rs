@@ -1,4 +1,4 @@
-//! What changed with an alert: `/api/v1/analysis/diagnose`.
+//! Finds what changed at the same time as an alert: `/api/v1/analysis/diagnose`.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::related::Related;
 
 /// How many changes are returned unless a request says otherwise.
 pub const DEFAULT_LIMIT: usize = 10;
-/// The most changes that a request may ask for.
+/// The maximum number of changes that a request may ask for.
 pub const MAX_LIMIT: usize = 100;
 
 /// What is to be diagnosed.
@@ -19,15 +19,17 @@ pub const MAX_LIMIT: usize = 100;
 pub struct DiagnoseParams {
     /// What the other series are compared with.
     pub subject: Subject,
-    /// The most changes to return.
+    /// The maximum number of changes to return.
     pub limit: usize,
-    /// How far the compared range begins before the subject's time, in milliseconds. `None` follows the data.
+    /// How long before the subject's time the compared range begins, in milliseconds. With `None`, it is chosen from
+    /// the data.
     pub before_ms: Option<i64>,
-    /// How far it ends after that time, in milliseconds. `None` follows the data.
+    /// How long after the subject's time the compared range ends, in milliseconds. With `None`, it is chosen from the
+    /// data.
     pub after_ms: Option<i64>,
     /// PromQL selectors; a series is compared if it matches any. Empty: all series.
     pub matches: Vec<String>,
-    /// What to read.
+    /// The options for reading the series.
     pub read: ReadOptions,
 }
 
@@ -43,7 +45,7 @@ pub enum Subject {
         /// Unix milliseconds.
         time_ms: i64,
     },
-    /// Nothing but a time in Unix milliseconds: which series changed then?
+    /// Only a time, in Unix milliseconds. The diagnosis finds the series that changed at that time.
     Time(i64),
 }
 
@@ -73,20 +75,20 @@ impl Subject {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Diagnosis {
-    /// The best pattern of lines and the best series, in a sentence each.
+    /// One sentence about the best-matching pattern of log lines, and one about the best-matching series.
     #[serde(default)]
     pub answer: String,
     /// The start of the compared range.
     pub start: f64,
-    /// Its end.
+    /// The end of the compared range.
     pub end: f64,
-    /// The distance of the compared points, in seconds.
+    /// The time between two compared points, in seconds.
     pub step: f64,
     /// When the alert became active, or the time that was asked for.
     pub time: f64,
-    /// The alerting series or the expression; none for a bare time.
+    /// The change of the alerting series or of the expression. There is none if the request gave only a time.
     pub subject: Option<Change>,
-    /// The best match first.
+    /// The series that changed, with the best match first.
     pub changes: Vec<Change>,
     /// How many series were compared.
     pub compared: usize,
@@ -98,7 +100,8 @@ pub struct Diagnosis {
     pub related: Related,
     /// For the user: what was left out, and the messages of the doubts.
     pub warnings: Vec<String>,
-    /// Why the changes may not explain the time that was asked for. The diagnosis is unsure if there is any.
+    /// The reasons why the changes may not explain what happened at the requested time. The diagnosis is unsure if
+    /// there is any such reason.
     #[serde(default)]
     pub doubts: Vec<Doubt>,
 }
@@ -121,9 +124,9 @@ impl Diagnosis {
 /// A reason not to rely on a diagnosis.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Doubt {
-    /// For programs.
+    /// The kind of the doubt, for programs.
     pub kind: DoubtKind,
-    /// For the user.
+    /// The explanation, for the user.
     pub message: String,
 }
 
@@ -137,7 +140,7 @@ pub enum DoubtKind {
     DistantChange,
     /// There are too few samples from before the change.
     ShortHistory,
-    /// No series stands out from what chance gives among as many series.
+    /// No series matches better than would be expected by chance, given the number of compared series.
     NoClearMatch,
 }
 
@@ -145,13 +148,13 @@ pub enum DoubtKind {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LogChanges {
-    /// From when lines were compared. It may be before the start of the diagnosis.
+    /// The start of the range in which lines were compared. It may be before the start of the diagnosis.
     pub start: f64,
-    /// Until when they were compared.
+    /// The end of the range in which lines were compared.
     pub end: f64,
     /// How many lines were compared.
     pub compared: u64,
-    /// The likeliest cause first.
+    /// The patterns that changed, with the likeliest cause first.
     pub patterns: Vec<PatternChange>,
 }
 
@@ -159,29 +162,29 @@ pub struct LogChanges {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PatternChange {
-    /// The text of its lines, with `<_>` for what varies.
+    /// The text of the pattern's lines, with `<_>` for the parts that vary.
     pub pattern: String,
-    /// Their `service_name`.
+    /// The `service_name` of the lines.
     pub service: String,
-    /// Their `detected_level`.
+    /// The `detected_level` of the lines.
     pub level: String,
-    /// LogQL that finds them.
+    /// A LogQL query that finds the lines.
     pub query: String,
-    /// The start of the newest one.
+    /// The beginning of the newest line's text.
     pub example: String,
-    /// The number of its lines before the onset. It is 0 for a new pattern.
+    /// The number of the pattern's lines before the onset. It is 0 for a new pattern.
     pub before: u64,
-    /// The number of its lines from the onset on.
+    /// The number of the pattern's lines since the onset.
     pub after: u64,
-    /// How many lines the earlier rate and the service's traffic would explain from the onset on.
+    /// The number of lines that would be expected since the onset, given the earlier rate and the service's traffic.
     pub expected: f64,
-    /// When it changed.
+    /// The time at which the pattern changed.
     pub onset: f64,
-    /// The number of its lines in the step that ends at each point of the diagnosis.
+    /// For each point of the diagnosis, the number of the pattern's lines in the step that ends at that point.
     pub values: Vec<u64>,
-    /// How many further patterns changed with it, and are folded into this one.
+    /// The number of further patterns that changed together with this one, and are grouped under it.
     pub similar_count: usize,
-    /// The first of them.
+    /// The first few of these further patterns.
     pub similar: Vec<SimilarPattern>,
 }
 
@@ -189,13 +192,13 @@ pub struct PatternChange {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SimilarPattern {
-    /// The text of its lines, with `<_>` for what varies.
+    /// The text of the pattern's lines, with `<_>` for the parts that vary.
     pub pattern: String,
-    /// Their `service_name`.
+    /// The `service_name` of the lines.
     pub service: String,
-    /// LogQL that finds them.
+    /// A LogQL query that finds the lines.
     pub query: String,
-    /// The number of its lines from its onset on.
+    /// The number of the pattern's lines since its onset.
     pub after: u64,
 }
 
@@ -215,28 +218,30 @@ impl PatternChange {
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "SeriesChange")]
 pub struct Change {
-    /// Its labels, with the metric's name.
+    /// The labels of the series, including the metric's name.
     pub metric: BTreeMap<String, String>,
-    /// PromQL that draws what was compared, such as the rate of a counter.
+    /// A PromQL query for the values that were compared, such as the rate of a counter.
     pub query: String,
-    /// What it measures.
+    /// What the series measures.
     pub kind: Kind,
-    /// Set if what changed is whether the series exists. Its values are then 1 and 0.
+    /// Set if the change is that the series appeared or vanished. The values are then 1 where it exists, and 0
+    /// elsewhere.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub presence: Option<Presence>,
-    /// From -1 to 1, with the subject; for a bare time, with a step at its onset.
+    /// The correlation with the subject, from -1 to 1. If the request gave only a time, it is the correlation with a
+    /// step function that steps at the onset.
     pub correlation: f64,
     /// The mean before the onset.
     pub before: f64,
-    /// The mean from the onset on, for as long as the change lasted.
+    /// The mean from the onset until the change ended.
     pub after: f64,
-    /// When it changed.
+    /// The time at which the series changed.
     pub onset: f64,
     /// The compared points, from `start` on.
     pub values: Vec<Option<f64>>,
-    /// How many further series changed alike, and are folded into this one.
+    /// The number of further series that changed in the same way, and are grouped under this one.
     pub similar_count: usize,
-    /// The queries of the first of them.
+    /// The queries of the first few of these further series.
     pub similar: Vec<String>,
 }
 
@@ -258,9 +263,9 @@ impl Change {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Presence {
-    /// It began at the onset.
+    /// The series began at the onset.
     Appeared,
-    /// It ended at the onset.
+    /// The series ended at the onset.
     Vanished,
 }
 

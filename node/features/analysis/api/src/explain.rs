@@ -19,14 +19,14 @@ pub struct ExplainParams {
     pub query: String,
     /// Unix milliseconds.
     pub time_ms: i64,
-    /// The most series to explain; 0 is all.
+    /// The maximum number of series to explain. 0 means all.
     pub limit: usize,
-    /// What to read.
+    /// The options for reading the series.
     pub read: ReadOptions,
 }
 
 impl ExplainParams {
-    /// Refuses a time that is out of range, which would otherwise look like a fault of the query.
+    /// Refuses a time that is out of range. Without this check, the error would seem to be about the query.
     pub fn check_time(&self) -> Result<(), ApiError> {
         if (-MAX_TIME_MS..=MAX_TIME_MS).contains(&self.time_ms) {
             return Ok(());
@@ -40,11 +40,11 @@ impl ExplainParams {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Explanations {
-    /// At most as many as were asked for.
+    /// The explained series, up to the requested limit.
     pub series: Vec<Explanation>,
     /// How many series the expression has.
     pub total: usize,
-    /// For the user: the result may be wrong or incomplete.
+    /// Messages for the user about why the result may be wrong or incomplete.
     pub warnings: Vec<String>,
 }
 
@@ -52,11 +52,11 @@ pub struct Explanations {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Explanation {
-    /// Its labels.
+    /// The labels of the series.
     pub metric: BTreeMap<String, String>,
-    /// What `anomaly_score` returns, if anything.
+    /// The series' `anomaly_score`, if it has one.
     pub score: Option<f64>,
-    /// Why, in a sentence.
+    /// A sentence that explains the score.
     pub sentence: String,
 }
 

@@ -4,22 +4,24 @@ use quorate_api::ReadOptions;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What lines and spans are sought for.
+/// The series or alert for which related lines and spans are searched.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RelatedParams {
     /// The labels of a series or an alert, as a selector such as `{job="shop"}`.
     pub series: Option<String>,
-    /// The PromQL that has made the series. Its first selector supplies the labels that an aggregation has dropped.
+    /// The PromQL query that produced the series. Its first selector supplies the labels that an aggregation has
+    /// dropped.
     pub query: Option<String>,
     /// The start of the time range, in Unix milliseconds.
     pub start_ms: i64,
     /// The end of the time range.
     pub end_ms: i64,
-    /// What to read.
+    /// The options for reading.
     pub read: ReadOptions,
 }
 
-/// Queries for the lines and spans of the same service, instance, pod or host. Each finds something in the time range.
+/// Queries for the lines and spans of the same service, instance, pod or host. A query is included only if it finds
+/// something in the time range.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Related {
     /// LogQL for the lines. It is absent if there are none.

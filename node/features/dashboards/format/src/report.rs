@@ -23,7 +23,7 @@ pub struct Report {
     pub panels: usize,
     /// How many of them the web UI shows.
     pub shown: usize,
-    /// The other panels.
+    /// The panels that the web UI doesn't show.
     pub problems: Vec<Problem>,
     /// Sentences about parts of the file that are not used.
     pub warnings: Vec<String>,
@@ -38,9 +38,9 @@ pub struct Report {
 pub struct Problem {
     /// A JSON pointer to the panel in the dashboard, such as `/panels/7/panels/0`.
     pub path: String,
-    /// The panel's title. It is foreign text, and may have control characters.
+    /// The panel's title. It is untrusted text from the file, and may have control characters.
     pub title: String,
-    /// What it needs, such as `the panel type "geomap"`.
+    /// The unsupported features that the panel needs, such as `the panel type "geomap"`.
     pub missing: Vec<String>,
 }
 
@@ -84,7 +84,7 @@ impl Report {
 
 fn missing_of(panel: &Value, sources: &Sources<'_>) -> Vec<String> {
     let mut missing = Missing::default();
-    // Grafana leaves a query in these panels, but doesn't run it.
+    // Grafana leaves a query in panels of these types but doesn't run it, so the query isn't checked.
     let has_queries = !matches!(text(&panel["type"]), "text" | "alertlist" | "dashlist");
     if display::check_type(panel, &mut missing) && has_queries {
         sources.check(panel, &mut missing);

@@ -1,4 +1,5 @@
-//! Who is logged in, the limits of their tenant, and for administrators the credentials and the audit log.
+//! The routes for the current login and the limits of its tenant, and the administrators' routes for credentials and
+//! the audit log.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,12 +60,12 @@ pub(super) fn time(time_ms: i64) -> Rfc3339 {
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Caller {
-    /// It is null if the cluster needs no login.
+    /// The name of the login. It is null if the cluster needs no login.
     name: Option<Arc<str>>,
     scopes: Vec<String>,
     /// The tenant of a request that names none.
     tenant: String,
-    /// The tenants that the login may read. For `read@*`, they are those that have limits or credentials.
+    /// The tenants that the login may read. For `read@*`, these are the tenants that have limits or credentials.
     tenants: BTreeSet<String>,
     /// Whether the login is that of a person who has signed in.
     has_session: bool,
@@ -87,7 +88,8 @@ async fn caller(State(app): State<App>, request: Request) -> JsonResult<Caller> 
     let mut tenants: BTreeSet<String> = readable.filter_map(|scope| scope.tenant.clone()).collect();
     if grant.reads_all {
         tenants.insert(tenant.clone());
-        // A starting node knows no others yet, and the web UI must still learn who is logged in.
+        // Ignore errors. A starting node can't list the other tenants yet, but the web UI must still learn who is
+        // logged in.
         tenants.extend(app.backend.apis().and_then(named_tenants).unwrap_or_default());
     }
     let admits_everybody = app.access.admits_everybody() && name.is_none();
@@ -132,7 +134,7 @@ struct TenantLimits {
 struct Limit {
     name: &'static str,
     value: String,
-    /// Whether it was set for this tenant.
+    /// Whether the limit was set specifically for this tenant.
     own: bool,
     /// Whether a tenant can have a value of its own.
     by_tenant: bool,

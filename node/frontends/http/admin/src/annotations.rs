@@ -28,9 +28,10 @@ const MAX_BODY_BYTES: u64 = 256 << 10;
 /// The default of `limit`, as in Grafana.
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 1_000;
-/// The bound for a time in seconds. A time with twelve digits is in milliseconds.
+/// A Graphite event's `when` is in seconds. Values from this one up have twelve digits or more, and are refused because
+/// they are probably milliseconds.
 const MAX_SECONDS: i64 = 100_000_000_000;
-/// The most tags of a search.
+/// The maximum number of tags in a search.
 const MAX_TAGS: usize = 100;
 
 const ID: Parameter = required("id", Integer, "The id of the annotation.");
@@ -89,22 +90,22 @@ pub(super) fn section() -> Section {
     }
 }
 
-/// Times are in milliseconds since 1970.
+/// An annotation that a search has found. Times are in milliseconds since 1970.
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Annotation")]
 struct Found {
     id: u64,
-    /// Empty unless it belongs to one dashboard.
+    /// The uid of the annotation's dashboard. It is empty unless the annotation belongs to one dashboard.
     #[serde(rename = "dashboardUID")]
     dashboard_uid: String,
-    /// 0 unless it belongs to one panel.
+    /// The id of the annotation's panel. It is 0 unless the annotation belongs to one panel.
     panel_id: u64,
     time: i64,
     time_end: i64,
     text: String,
     tags: Vec<String>,
-    /// Who created it.
+    /// Who created the annotation.
     login: String,
     created: i64,
     updated: i64,
@@ -134,24 +135,24 @@ struct Done {
     id: u64,
 }
 
-/// Clients written in Go send 0 or `null` for what they leave out.
+/// An annotation as a client posts it. Clients written in Go send 0 or `null` for the fields that they don't set.
 #[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct Posted {
-    /// What happened, in at most 64 KiB. A new annotation needs it.
+    /// What happened, in at most 64 KiB. It is required for a new annotation.
     text: Option<String>,
-    /// At most 20.
+    /// The tags, at most 20.
     tags: Option<Vec<String>>,
-    /// In milliseconds since 1970. Default: now.
+    /// The time in milliseconds since 1970. Default: now.
     time: Option<i64>,
     /// The end of a time range.
     time_end: Option<i64>,
-    /// The dashboard that shows it. Without one, dashboards find it by its tags.
+    /// The dashboard that shows the annotation. Without this field, dashboards find the annotation by its tags.
     #[serde(rename = "dashboardUID", alias = "dashboardUid")]
     dashboard_uid: Option<String>,
-    /// Refused without `dashboardUID`, because dashboards have no numbers here.
+    /// This field is refused unless `dashboardUID` is also given, because Quorate's dashboards have no numeric ids.
     dashboard_id: Option<u64>,
-    /// The only panel of that dashboard that shows it.
+    /// The only panel of that dashboard that shows the annotation.
     panel_id: Option<u64>,
 }
 
@@ -159,14 +160,14 @@ struct Posted {
 struct GraphiteEvent {
     /// The first line of the text.
     what: String,
-    /// The rest of it.
+    /// The rest of the text.
     data: Option<String>,
-    /// In seconds since 1970. Default: now.
+    /// The time in seconds since 1970. Default: now.
     when: Option<i64>,
     tags: Option<GraphiteTags>,
 }
 
-/// A list, or words between spaces.
+/// Tags, as a list or as one string of words that are separated by spaces.
 #[derive(Deserialize, JsonSchema)]
 #[serde(untagged)]
 enum GraphiteTags {
@@ -284,7 +285,7 @@ async fn change<T: DeserializeOwned>(
     };
     let read = body::read_charged(&head.headers, body, limits, app.metrics.read_bytes_in_flight()).await;
     let read = read.map_err(|error| match error.code {
-        // The usual message names keys of the configuration, which don't change this limit.
+        // Replace the usual message, because it names configuration keys that don't affect this limit.
         ErrorCode::TooLarge => ApiError::new(
             error.code,
             format!("an annotation may have {MAX_BODY_BYTES} bytes of JSON"),

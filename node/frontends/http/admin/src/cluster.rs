@@ -71,7 +71,7 @@ struct Cluster<'a> {
     ring_epoch: u64,
     format_level: u32,
     highest_format_level: u32,
-    /// Whether a replica moves, or a node is in maintenance or not active.
+    /// Whether a replica is being moved, or a node is in maintenance or not active.
     is_changing: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     backups: Option<Backups<'a>>,
@@ -92,7 +92,7 @@ struct Backups<'a> {
     /// Why this node does not continue the cluster's backups.
     stopped: Option<&'a String>,
     warnings: &'a [String],
-    /// The backup of a restored cluster that is not resumed yet.
+    /// The name of the backup that the cluster was restored from, if the cluster has not been resumed yet.
     quiet_since: Option<&'a String>,
     /// Whether a local retention is set, or the cluster has archived data.
     uses_archive: bool,
@@ -105,14 +105,14 @@ struct Node<'a> {
     grpc: &'a str,
     zone: &'a str,
     weight: f64,
-    /// Whether the responding node can connect to it.
+    /// Whether the responding node can connect to this node.
     reachable: bool,
-    /// Whether it is running, according to any node.
+    /// Whether this node is running, according to any node.
     up: bool,
     version: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     report: Option<&'a NodeReport>,
-    /// For people: why there is no report.
+    /// A message for people that says why the node's report is missing.
     #[serde(rename = "silent", skip_serializing_if = "Option::is_none")]
     no_report: Option<String>,
 }
@@ -120,7 +120,7 @@ struct Node<'a> {
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct RaftGroup<'a> {
-    /// 0 is the meta group, 1 to 65535 are shards, and 65536 is the rules group.
+    /// The group's id. 0 is the meta group, 1 to 65535 are shards, and 65536 is the rules group.
     group: u32,
     /// The leader, as far as the responding node knows.
     leader_node: Option<u64>,

@@ -198,8 +198,8 @@ async fn save(State(app): State<App>, request: Request) -> Response {
     with_412(response)
 }
 
-/// Returns the revision of a stored dashboard. A precondition is checked against this revision, which the leader then
-/// requires for the change.
+/// Returns the revision of a stored dashboard. The caller checks the request's precondition against this revision, and
+/// the leader then makes the change only if the revision is still the same.
 async fn stored_revision(app: &App, tenant: &str, uid: &str) -> Result<Option<u64>, ApiError> {
     let summaries = app.backend.apis()?.dashboards.list(tenant).await?;
     let stored = summaries.iter().find(|summary| summary.uid == uid);
@@ -245,7 +245,7 @@ async fn read_file(app: &App, head: &Parts, body: axum::body::Body) -> Result<(B
     };
     let read = body::read_charged(&head.headers, body, limits, app.metrics.read_bytes_in_flight()).await;
     read.map_err(|error| match error.code {
-        // The usual message names keys of the configuration, which don't change this limit.
+        // Replace the usual message, because it names configuration keys that don't affect this limit.
         ErrorCode::TooLarge => ApiError::new(
             error.code,
             format!("a dashboard may have {MAX_BYTES} bytes; remove its indentation, or split it"),
@@ -259,7 +259,7 @@ fn respond(app: &App, head: &Parts, result: Result<impl Serialize, ApiError>) ->
     respond_with(app, head, text.map(|data| response::enveloped(&data, &[])))
 }
 
-/// Responds with JSON, which is charged to the tenant until it is sent if it is large.
+/// Responds with JSON. A large response is charged to the tenant's memory budget until it has been sent.
 pub(super) fn respond_with(app: &App, head: &Parts, json: Result<impl Into<Bytes>, ApiError>) -> Response {
     let response = json.and_then(|json| {
         let tenant = &grant(&head.extensions)?.tenant;

@@ -71,7 +71,7 @@ fn params(head: &Parts) -> Result<Params, ApiError> {
 
 #[derive(Serialize, JsonSchema)]
 struct SignInStatus {
-    /// It is null if nobody can sign in.
+    /// The URL for signing in. It is null if nobody can sign in.
     url: Option<String>,
 }
 
@@ -218,7 +218,7 @@ fn error_page(app: &App, error: &ApiError) -> Response {
             CONTENT_SECURITY_POLICY,
             "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'",
         ),
-        // The URL may contain an authorization code.
+        // Send no referrer, because the URL may contain an authorization code.
         (REFERRER_POLICY, "no-referrer"),
     ];
     (response::status_of(error), headers, page).into_response()
@@ -234,7 +234,8 @@ async fn sign_out(State(app): State<App>, head: Parts) -> Response {
         };
         let access = &app.backend.apis()?.access;
         let record = grant(&head.extensions)?.asks("sign out".to_owned());
-        // Without a majority the browser still forgets the cookie, which matters most on a shared computer.
+        // If the session can't be ended, as when there is no majority, still clear the browser's cookie. That matters
+        // most on a shared computer.
         let warnings = match access.end_sessions(Sessions::One(session), record).await {
             Ok(_) => Vec::new(),
             Err(error) => vec![format!(

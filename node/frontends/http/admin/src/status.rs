@@ -53,7 +53,7 @@ pub(super) fn section() -> Section {
     }
 }
 
-/// The release of Prometheus whose API this is. Grafana enables features by it.
+/// The release of Prometheus whose API is implemented. Grafana uses this version to decide which features to enable.
 const PROMETHEUS_VERSION: &str = "3.14.0";
 
 /// Prometheus's build info, with the field `features` that Mimir adds.
@@ -78,8 +78,9 @@ async fn build_info() -> JsonResult<PrometheusBuildInfo> {
     })
 }
 
-/// Every key of the configuration and its value. Limits are those in force for the tenant, or for all, as soon as the
-/// node knows them: the configuration only gives a new cluster its first ones.
+/// Returns every key of the configuration with its value. As soon as the node knows the limits that are in force, for
+/// the tenant or for all tenants, they replace the configured limits. The configured limits are only the initial values
+/// of a new cluster.
 fn settings(app: &App, tenant: Option<&str>) -> Vec<(String, String)> {
     let in_force = app.backend.apis().and_then(|apis| apis.cluster.limits(tenant));
     let mut settings = app.limits.settings.to_vec();

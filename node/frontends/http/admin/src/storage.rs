@@ -25,7 +25,8 @@ use serde::Serialize;
 const DEFAULT_LIMIT: usize = 10;
 /// The largest `limit`, as in Prometheus.
 const MAX_LIMIT: usize = 10_000;
-/// The longest that `clean_tombstones` waits. It rewrites whole days, for which the timeout of queries is too short.
+/// The maximum time that `clean_tombstones` waits. It rewrites whole days of data, so the timeout of queries would be
+/// too short.
 const CLEANING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3600);
 const STILL_ARCHIVED: &str = "deleted samples may still be in the archive: they leave the store when the next backup has \
                               rewritten their days, and the older backups are gone";
@@ -114,14 +115,14 @@ async fn tsdb(State(app): State<App>, head: Parts) -> JsonResult<TsdbStatus> {
     let cluster = &app.backend.apis()?.cluster;
     let mut stats = cluster.head_stats(grant.tenant.clone(), limit).await?;
     if !grant.reads_all {
-        // The chunks are counted over all tenants.
+        // Hide the number of chunks, because it includes those of other tenants.
         stats.chunks = 0;
     }
     Envelope::of(&tsdb_status(stats))
 }
 
 fn tsdb_status(stats: quorate_api::HeadStats) -> TsdbStatus {
-    // An empty head of Prometheus has these bounds.
+    // Without active series, report the bounds that Prometheus reports for an empty head.
     let (min_time, max_time) = stats.newest_ms.unwrap_or((i64::MAX, i64::MIN));
     TsdbStatus {
         head_stats: HeadStats {

@@ -63,7 +63,7 @@ struct Posted {
 struct Acknowledged {
     /// The alerts that the request selects.
     matched: usize,
-    /// Those of them that it has changed.
+    /// The number of selected alerts that the request has changed.
     changed: usize,
 }
 

@@ -22,21 +22,21 @@ const MAX_DIAGNOSTICS: usize = 100;
 
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct Checked {
-    /// The first 100. With any, the text would be refused.
+    /// The first 100 errors. If there is any error, the text would be refused.
     errors: Vec<Diagnostic>,
-    /// The first 100.
+    /// The first 100 warnings.
     warnings: Vec<Diagnostic>,
-    /// Of a notification configuration: its text without the secrets that were typed in, for a draft. It is absent if the
-    /// text can't be read, because a misspelt key could have a secret.
+    /// For a notification configuration, its text without the secrets that were typed in, which can be saved as a
+    /// draft. It is absent if the text can't be parsed, because a secret under a misspelt key would go unnoticed.
     #[serde(skip_serializing_if = "Option::is_none")]
     draft: Option<String>,
 }
 
 #[derive(Serialize, JsonSchema)]
 struct Diagnostic {
-    /// Counted from 1.
+    /// The line, counted from 1.
     line: u64,
-    /// Counted from 1.
+    /// The column, counted from 1.
     column: u64,
     message: String,
 }
@@ -105,7 +105,7 @@ pub(crate) async fn notifications(State(app): State<App>, request: Request) -> J
         .await
         .map_err(ApiError::from)?;
     off_worker(true, || {
-        // The text is parsed with its secrets masked, because the text with the secrets has different line numbers.
+        // Parse the text with its secrets still masked, because restoring the secrets would change the line numbers.
         let config = match NotifyConfig::read(&with_plain_masks(&source.text), &source.templates) {
             Ok(config) => config,
             Err(errors) => return respond(errors, Vec::new(), None),
@@ -122,7 +122,8 @@ pub(crate) async fn notifications(State(app): State<App>, request: Request) -> J
         if has_mask(&source.text) {
             let old = old.unwrap_or_default().text;
             errors.extend(restore_secrets(&source.text, &old, revision.unwrap_or_default()).err());
-            // Each mask is either replaced when the text is stored, or an error.
+            // Drop the warnings about masked secrets. Each mask is either replaced with its secret when the text is
+            // stored, or reported as an error.
             warnings.retain(|warning| !has_mask(&warning.what));
         }
         if let Err(error) = call.grant.check_file_key(file_key(&source.text)) {

@@ -31,7 +31,7 @@ pub(crate) struct AlertEvent<'a> {
     detail: &'a str,
 }
 
-/// What has happened.
+/// The kind of an event.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "EventKind", extend("enum" = EventKind::ALL.map(EventKind::as_str)))]
 pub(crate) struct KindName(&'static str);
@@ -42,7 +42,8 @@ pub(crate) async fn events(State(app): State<App>, request: Request) -> Response
     let events = async {
         let call = RulerCall::read_for_list(&app, request).await?;
         let params = call.params()?;
-        // The configuration may wait in a queue, so it is read before the events are held.
+        // Reading the configuration may have to wait in a queue. Do it first, so that the events aren't held in memory
+        // during the wait.
         let history_of = match one_alert(&params)? {
             Some(labels) => Some((labels, call.on_call(&app).await?)),
             None => None,

@@ -1,4 +1,5 @@
-//! Parts of the responses about alerts. They borrow what they show, so that a list costs little more than its text.
+//! Parts of the responses about alerts. These types borrow their data, so that a list needs little more memory than its
+//! JSON text.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +38,7 @@ impl Serialize for Time {
     }
 }
 
-/// A list whose items are made one at a time, while it is written.
+/// A list whose items are produced one at a time, during serialization.
 pub(super) struct List<I>(pub(super) I);
 
 impl<I: Iterator<Item: Serialize> + Clone> Serialize for List<I> {
@@ -46,7 +47,7 @@ impl<I: Iterator<Item: Serialize> + Clone> Serialize for List<I> {
     }
 }
 
-/// How far the notification of an alert to one integration is.
+/// The progress of an alert's notification to one integration.
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Delivery")]

@@ -86,7 +86,7 @@ pub(super) fn section() -> Section {
 struct OnCall {
     people: Vec<OnCallPerson>,
     schedules: Vec<OnCallSchedule>,
-    /// Those that overlap the period, by their start.
+    /// The overrides that overlap the period, ordered by their start.
     overrides: Vec<Override>,
 }
 
@@ -104,7 +104,7 @@ struct OnCallSchedule {
     name: String,
     location: String,
     fallback: String,
-    /// Each begins where the one before ends. They are cut to the period.
+    /// The shifts, clipped to the period. Each begins where the previous one ends.
     shifts: Vec<Shift>,
 }
 
@@ -112,7 +112,7 @@ struct OnCallSchedule {
 struct Shift {
     start: Time,
     end: Time,
-    /// It is null in a gap.
+    /// The person who is on call. It is null in a gap of the schedule.
     person: Option<String>,
     /// The person's receiver, or the fallback.
     receiver: String,
@@ -133,7 +133,7 @@ struct Override {
     created_by: String,
     created_at: Time,
     comment: String,
-    /// Why it has no effect, if it has none.
+    /// The reason why the override has no effect. It is not set if the override has an effect.
     unused: Option<String>,
 }
 

@@ -46,7 +46,7 @@ pub(crate) async fn logql_alerts(
 #[derive(Clone, Copy)]
 enum Languages {
     Only(Language),
-    /// The groups in the language of the parameter `language`, which has this default.
+    /// The groups in the language that the parameter `language` names. The variant holds the parameter's default.
     ByDefault(&'static str),
 }
 
@@ -126,7 +126,7 @@ struct RuleJson<'a> {
     alerting: Option<Alerting<'a>>,
 }
 
-/// What only an alerting rule has.
+/// The fields that only an alerting rule has.
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Alerting<'a> {
@@ -279,7 +279,7 @@ fn show_rules(params: &Params, groups: &[LoadedGroup]) -> JsonResult<RuleGroups<
     Envelope::of(&page(params, shown)?)
 }
 
-/// One page of the groups and the token of the next, if the request has `group_limit`.
+/// Returns one page of the groups, and the token of the next page, if the request has `group_limit`.
 fn page<'a>(params: &Params, mut groups: Vec<RuleGroup<'a>>) -> Result<RuleGroups<'a>, ApiError> {
     let limit = params.count("group_limit")?;
     let token = params.get("group_next_token");
@@ -352,7 +352,8 @@ fn show_rule<'a>(
             Language::LogQl => rule.expr.trim().to_owned(),
         },
         labels: labels_of(group, rule),
-        // A group can be suspended before any of its evaluations has ended.
+        // An error counts even without a finished evaluation, because a group can be suspended before its first
+        // evaluation ends.
         health: match (group.last_tick_ms, state.last_error.as_str()) {
             (0, "") => "unknown",
             (_, "") => "ok",

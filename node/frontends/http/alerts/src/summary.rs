@@ -1,7 +1,7 @@
 //! `/api/v1/alert_counts` and `/api/v1/alert_summary`: counts of a tenant's alerts, the most urgent ones, and the rules
 //! that fail.
 //!
-//! The responses have the same size in a storm, so the web UI can ask for them every few seconds.
+//! The responses don't grow during an alert storm, so the web UI can request them every few seconds.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -92,7 +92,7 @@ pub(crate) struct SummaryGroup<'a> {
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct SummaryCounts {
-    /// With the critical and the suppressed ones, without the expected ones.
+    /// The number of firing alerts. It includes critical and suppressed alerts, but not alerts that are meant to fire.
     firing: usize,
     critical: usize,
     pending: usize,
@@ -167,7 +167,7 @@ pub(crate) struct Routing<'a> {
     deliveries: Vec<DeliveryJson<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     next_escalation: Option<Escalation<'a>>,
-    /// The steps that were taken.
+    /// The escalation steps that were taken.
     escalations: Vec<Escalation<'a>>,
 }
 
@@ -263,7 +263,7 @@ fn filter(params: &Params, entries: &mut Vec<Entry<'_>>) -> Result<(), ApiError>
     Ok(())
 }
 
-/// The first `limit` groups in the order of their first alerts, and how many there are.
+/// Returns the first `limit` groups, in the order of their first alerts, and the total number of groups.
 fn show_groups<'a>(
     entries: &'a [Entry<'_>],
     label: &str,

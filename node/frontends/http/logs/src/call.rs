@@ -22,11 +22,12 @@ use serde::Serialize;
 
 use crate::times;
 
-/// The most memory that the lines of one response take.
+/// The maximum memory for the lines of one response.
 const MAX_FOUND_BYTES: u64 = 64 << 20;
 /// The number of lines that a request without a limit gets.
 const DEFAULT_LINES: usize = 100;
-/// Work on more bytes of lines would delay the other tasks of a worker.
+/// Work on more bytes of lines than this is moved off the async worker, because it would delay the worker's other
+/// tasks.
 pub(crate) const LONG_WORK_BYTES: u64 = 256 << 10;
 
 /// A request to Loki's API.
@@ -70,7 +71,7 @@ struct Summary {
     total_bytes_processed: u64,
     /// The number of these lines.
     total_lines_processed: u64,
-    /// In seconds.
+    /// The execution time, in seconds.
     exec_time: f64,
     total_entries_returned: usize,
 }
@@ -171,9 +172,9 @@ impl Call {
         }
     }
 
-    /// Reads pages until it has the limit of the search or all lines, because Loki's clients treat fewer lines than
-    /// their limit as the end. Lines within `interval_ns` of the previous one are skipped. As in Loki, the end of the
-    /// window is excluded.
+    /// Reads pages until the search's limit is reached or no lines are left, because Loki's clients assume that there
+    /// are no more lines if they get fewer than their limit. Lines within `interval_ns` of the previous line are
+    /// skipped. As in Loki, the end of the window is excluded.
     pub(crate) async fn find(&self, mut search: LineSearch, interval_ns: u64) -> Result<Found, ApiError> {
         let mut found = Found {
             entries: Vec::new(),
@@ -272,7 +273,8 @@ impl Found {
     }
 }
 
-/// The rest of a search's window that is at least `distance_ns` past a time, if there is any.
+/// Returns the rest of a search's window that is at least `distance_ns` past `time_ns` in the search's direction, or
+/// `None` if nothing is left.
 fn beyond(search: &LineSearch, time_ns: u64, distance_ns: u64) -> Option<Window> {
     let mut window = search.window;
     match search.direction {

@@ -1,4 +1,4 @@
-//! Deletes lines, and says whether their bytes are erased.
+//! Deletes lines, and reports whether the deleted lines have been erased from disk.
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
@@ -17,14 +17,14 @@ use crate::times::MAX_SECONDS_DIGITS;
 /// The number of digits that a time in nanoseconds has had since 2001.
 const NANOSECONDS_DIGITS: usize = 19;
 
-/// A node that may still have bytes of deleted lines. Loki's clients read it as a deletion that is not finished.
+/// A node that may still have deleted lines on disk. Loki's clients interpret this entry as an unfinished deletion.
 #[derive(Serialize, JsonSchema)]
 #[serde(rename = "LokiErasure")]
 pub(crate) struct Erasure {
     #[schemars(extend("enum" = ["received"]))]
     status: &'static str,
     node: u64,
-    /// How many deletions its replicas have not erased yet. It is `null` if the node doesn't respond.
+    /// The number of deletions that the node's replicas have not erased yet. It is `null` if the node doesn't respond.
     deletions: Option<u64>,
 }
 
@@ -45,7 +45,7 @@ pub(crate) async fn delete(State(app): State<App>, request: Request) -> Response
 }
 
 fn selection(call: &Call) -> Result<LineSelection, ApiError> {
-    // An empty, ignored or misread bound would delete more than was meant.
+    // Validate strictly, because a parameter that is empty, ignored or misread would delete more than was meant.
     for name in ["query", "start", "end"] {
         match call.params.all(name).as_slice() {
             [] if name == "end" => {}

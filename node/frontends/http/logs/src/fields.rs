@@ -1,4 +1,5 @@
-//! `detected_fields` and `detected_field/NAME/values`: what the newest lines have in their metadata, JSON or logfmt.
+//! `detected_fields` and `detected_field/NAME/values`: the fields that the newest lines have in their structured
+//! metadata, JSON or logfmt.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,19 +38,19 @@ pub(crate) struct DetectedFields {
 #[serde(rename = "LokiDetectedField")]
 struct DetectedField {
     label: Text,
-    /// The type that all its values have.
+    /// The type that all values of the field have.
     #[serde(rename = "type")]
     kind: Kind,
-    /// The number of its values in the lines that were read.
+    /// The number of the field's distinct values in the lines that were read.
     cardinality: usize,
-    /// The stages that extract it. It is `null` for structured metadata.
+    /// The parser stages that extract the field. It is `null` for structured metadata.
     parsers: Option<BTreeSet<Parser>>,
-    /// The keys that lead to it in the newest line from which `json` extracts it.
+    /// The path of JSON keys to the field, taken from the newest line in which `json` finds the field.
     #[serde(rename = "jsonPath", skip_serializing_if = "Option::is_none")]
     json_path: Option<Vec<String>>,
 }
 
-/// What the lines have shown of a field.
+/// The information about a field that has been collected from the lines.
 #[derive(Default)]
 struct Seen {
     values: BTreeSet<Text>,
@@ -130,7 +131,7 @@ pub(crate) async fn values(State(app): State<App>, Path(wanted): Path<String>, r
                 is_cut |= values.len() == limit;
                 values.extend((!is_cut).then_some(value));
             }
-            // These are parts of the lines, which are charged already.
+            // Report no additional memory. The kept values share the memory of the lines, which is already charged.
             0
         })
         .await?;
@@ -158,8 +159,8 @@ fn cut_warnings(is_cut: bool, limit: usize, what: &str) -> Vec<String> {
     Vec::from_iter(is_cut.then(|| format!("the lines have more than {limit} {what}; raise the limit")))
 }
 
-/// Visits the fields of the newest lines, each with the parser that has extracted it and the text of its line. `visit`
-/// returns the bytes that it keeps.
+/// Calls `visit` for each field of the newest lines, with the parser that extracted the field and the text of the
+/// field's line. `visit` returns the number of bytes that it keeps in memory.
 async fn visit_fields(
     call: &Call,
     mut visit: impl FnMut(Label, Option<Parser>, &str) -> usize,
@@ -217,7 +218,7 @@ async fn visit_fields(
     })
 }
 
-/// The labels that a parser finds in the one line of a batch, unless it fails.
+/// Returns the labels that a parser finds in a batch of one line, or `None` if the parser fails.
 fn extract(parser: &mut Pipeline, batch: &LineBatch) -> Option<Vec<Label>> {
     let mut extracted = Vec::new();
     parser.run(batch, &mut |_, entry| {
@@ -231,8 +232,8 @@ fn extract(parser: &mut Pipeline, batch: &LineBatch) -> Option<Vec<Label>> {
 }
 
 impl Kind {
-    /// Returns the kind that all values have. Logs Drilldown compares and averages a field that is not a string, which
-    /// fails on any value of another type.
+    /// Returns the kind that all values have. Every value must fit, because Logs Drilldown compares and averages
+    /// non-string fields, and that fails on any value of another type.
     fn of_all(values: &BTreeSet<Text>) -> Kind {
         let kinds = values
             .iter()

@@ -21,7 +21,7 @@ use crate::tail;
 #[derive(Serialize, JsonSchema)]
 #[serde(rename = "LokiArrived", rename_all = "camelCase")]
 pub(crate) struct Followed<'a> {
-    /// Their lines are in the order of their times, from the first stream to the last.
+    /// The streams. Read from the first stream to the last, their lines are in time order.
     streams: Vec<Stream<'a>>,
     /// The `position` of the next request.
     position: &'a str,

@@ -29,13 +29,14 @@ pub(crate) struct DetectedLabels<'a> {
 #[schemars(inline)]
 struct DetectedLabel<'a> {
     label: &'a str,
-    /// The number of its values.
+    /// The number of the label's values.
     cardinality: usize,
 }
 
 fn selection(call: &Call) -> Result<LineSelection, ApiError> {
     let mut window = call.range()?;
-    // For the context of a line, Grafana asks for the labels at its time, of which it keeps only the milliseconds.
+    // Extend an empty window to the end of its millisecond. To show the context of a line, Grafana asks for the labels
+    // at the line's time, which it truncates to milliseconds.
     if window.start_ns == window.end_ns {
         window.end_ns = window.end_ns.saturating_add(999_999 - window.end_ns % 1_000_000);
     }

@@ -15,21 +15,21 @@ use crate::call::respond;
 use crate::times::{self, to_ms, to_ns};
 
 const DEFAULT_LIMIT: usize = 1_000;
-/// Writing more samples would delay the other tasks of a worker.
+/// Serializing more samples than this is moved off the async worker, because it would delay the worker's other tasks.
 const MANY_SAMPLES: usize = 10_000;
 
 #[derive(Serialize, JsonSchema)]
 #[serde(rename = "LokiPattern")]
 pub(crate) struct Pattern {
-    /// The filter `|>` with this pattern matches all its lines.
+    /// The pattern. The line filter `|>` with this pattern matches all of the pattern's lines.
     pattern: String,
-    /// The `detected_level` of its lines.
+    /// The `detected_level` of the pattern's lines.
     level: Text,
-    /// The start of each step that has lines, in Unix seconds, and their number.
+    /// For each step that has lines, the step's start in Unix seconds and the number of lines.
     samples: Vec<(u64, u64)>,
-    /// The number of its lines.
+    /// The number of the pattern's lines.
     count: u64,
-    /// The first ten of their services.
+    /// The first ten services that have such lines.
     services: Vec<Text>,
     /// The first KiB of the newest line.
     example: String,
@@ -44,7 +44,7 @@ pub(crate) async fn patterns(State(app): State<App>, request: Request) -> Respon
             let expected = format!("expected 1 to {MAX_PATTERNS}, found {limit}");
             return Err(invalid("limit", &expected));
         }
-        // The times of samples are whole seconds.
+        // Round the step up to whole seconds, because the samples have their times in seconds.
         let step_s = times::steps(&call.params, window)?
             .step_ms
             .unsigned_abs()

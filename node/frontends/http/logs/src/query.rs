@@ -21,7 +21,8 @@ use crate::call::{Call, Envelope, LONG_WORK_BYTES, Stats, respond};
 use crate::streams::{self, Stream};
 use crate::times::{self, Steps};
 
-/// Logs Drilldown draws a series for each value of a field, also of an id, and relies on this limit of Loki.
+/// The maximum number of series in a response to Logs Drilldown. It draws a series for each value of a field, even if
+/// the field is an id, and relies on Loki to apply this limit.
 const MAX_DRILLDOWN_SERIES: usize = 500;
 
 /// The result of a log query. Grafana needs the first two fields before `result`.
@@ -158,7 +159,8 @@ async fn samples(call: &Call, times: Times) -> Result<Success, ApiError> {
     Ok(Success::json(pieces).holding(charge))
 }
 
-/// Leaves as many series as Logs Drilldown can draw, and returns the warning that it looks for if there were more.
+/// Keeps only the largest `MAX_DRILLDOWN_SERIES` series. If any were dropped, returns the warning that Logs Drilldown
+/// looks for.
 fn keep_largest(value: &mut Value) -> Option<String> {
     let Value::Matrix(series) = value else { return None };
     if series.len() <= MAX_DRILLDOWN_SERIES {

@@ -13,14 +13,14 @@ use serde::Serialize;
 
 use crate::call::respond;
 
-/// The release of Loki whose API this is. Clients choose features by it.
+/// The release of Loki whose API is implemented. Clients use this version to decide which features to enable.
 const VERSION: &str = "3.4.6";
 
 #[derive(Serialize, JsonSchema)]
 #[serde(rename = "LokiDrilldownLimits")]
 pub(crate) struct DrilldownLimits {
     limits: Limits,
-    /// It is true, which shows the tab of patterns.
+    /// Always true, so that clients show their tab of patterns.
     pattern_ingester_enabled: bool,
     version: &'static str,
 }

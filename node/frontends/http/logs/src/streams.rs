@@ -13,12 +13,13 @@ pub(crate) type LabelSet<'a> = BTreeMap<&'a str, &'a str>;
 #[derive(Serialize, JsonSchema)]
 #[serde(rename = "LokiStream")]
 pub(crate) struct Stream<'a> {
-    /// Without `categorize-labels`, these include structured metadata and parsed labels.
+    /// The labels. Without `categorize-labels`, they include structured metadata and parsed labels.
     stream: LabelSet<'a>,
     values: Vec<Row<'a>>,
 }
 
-/// The time in Unix nanoseconds, the text, and with `categorize-labels` the other labels.
+/// A line: its time in Unix nanoseconds and its text. With `categorize-labels`, its structured metadata and parsed
+/// labels follow.
 #[derive(Serialize, JsonSchema)]
 #[serde(untagged)]
 #[schemars(inline)]
@@ -68,7 +69,7 @@ fn row(entry: &Entry, is_categorized: bool) -> (LabelSet<'_>, Row<'_>) {
     )
 }
 
-/// One stream for each set of labels, in their order. The lines of each stay in their order.
+/// Returns one stream for each set of labels, sorted by labels. The lines within a stream keep their order.
 pub(crate) fn by_labels(entries: &[Entry], is_categorized: bool) -> Vec<Stream<'_>> {
     let mut streams = BTreeMap::<_, Vec<_>>::new();
     for (labels, row) in entries.iter().map(|entry| row(entry, is_categorized)) {
@@ -80,7 +81,8 @@ pub(crate) fn by_labels(entries: &[Entry], is_categorized: bool) -> Vec<Stream<'
         .collect()
 }
 
-/// Joins only adjacent lines, because the clients of a tail show lines in the order of the message.
+/// Groups only adjacent lines into streams, and so keeps the order of all lines. The clients of a tail show lines in
+/// the order in which a message has them.
 pub(crate) fn in_order(entries: &[Entry], is_categorized: bool) -> Vec<Stream<'_>> {
     let mut streams = Vec::<Stream<'_>>::new();
     for (labels, row) in entries.iter().map(|entry| row(entry, is_categorized)) {

@@ -33,19 +33,20 @@ use crate::times;
 pub(crate) const LABEL: &str = "loki_tail";
 const MAX_TAILS: usize = 100;
 const MAX_TAILS_PER_TENANT: usize = 20;
-/// How long a request waits for another tail to end, such as the one that it replaces.
+/// How long a request waits for a permit. Another tail may be about to end, such as the tail that this request
+/// replaces.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often a ping is sent, because proxies close a connection that is silent for long.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a client may take for a message.
+/// How long a client may take to receive a message.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 /// For how long a tail keeps retrying while all its reads fail.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(300);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// A message is complete once its lines take this much memory.
 const MESSAGE_BYTES: usize = 64 << 10;
-/// The most bytes that are accepted from a client, which has only control frames to send.
+/// The maximum size of a message from a client. It is small, because clients need to send only control frames.
 const MAX_RECEIVED_BYTES: usize = 1 << 10;
 /// The longest reason that fits into a close frame, by RFC 6455.
 const MAX_REASON_BYTES: usize = 123;
@@ -59,7 +60,7 @@ pub(crate) struct TailMessage<'a> {
     encoding_flags: &'a [&'a str],
 }
 
-/// Where a tail is in the lines of its query.
+/// The position of a tail in the lines that match its query.
 struct Tail {
     lines: Arc<dyn LineApi>,
     tenant: Arc<str>,
@@ -72,14 +73,14 @@ struct Tail {
     position: String,
 }
 
-/// Lines that are to be sent, by time.
+/// Lines that are to be sent, ordered by time.
 struct Batch {
     entries: Vec<Entry>,
     has_more: bool,
     _charge: ResponseCharge,
 }
 
-/// The permits of a node's tails.
+/// Returns the permits that limit the number of concurrent tails on a node.
 pub(crate) fn permits() -> FairQueue {
     FairQueue::new(QueueOptions {
         max_running: Bound::fixed(MAX_TAILS),
@@ -125,7 +126,7 @@ async fn serve(app: &App, head: Parts, socket: WebSocket, tail: Tail, first: Bat
     let admit = || admit_again(app, READ, &head);
     let error = tokio::select! {
         () = &mut closed => return,
-        // Grafana and logcli connect again only if there is no close frame.
+        // Send no close frame on shutdown, because Grafana and logcli reconnect only if there is none.
         () = app.backend.stopped() => return,
         Err(error) = tail.run(first, &mut sink, admit) => error,
     };
@@ -134,7 +135,7 @@ async fn serve(app: &App, head: Parts, socket: WebSocket, tail: Tail, first: Bat
             closed.await;
         }
     };
-    // The connection ends either way.
+    // Ignore a timeout, because the connection is dropped either way.
     let _timed_out = timeout(CLOSE_TIMEOUT, close).await;
 }
 
@@ -151,7 +152,7 @@ fn close_frame(error: &ApiError) -> CloseFrame {
     }
 }
 
-/// The newest lines since the start of a request, with the oldest first.
+/// Returns the newest lines after the request's `start` time, with the oldest of them first.
 pub(crate) async fn newest(call: &Call, limit: usize) -> Result<LinePage, ApiError> {
     // The clocks of the client and of senders may be ahead of this node's, so the current time is not an upper bound.
     let start_ns = match times::time_ns(&call.params, "start")? {
@@ -186,7 +187,8 @@ impl Tail {
         let query = call.query()?;
         let limit = call.line_limit("limit")?;
         let page = newest(call, limit).await?;
-        // A further page could have lines that arrived after the position of this one, which would be sent twice.
+        // Fail instead of reading a second page. That page could have lines that arrived after the first page's
+        // position, and the tail would send them twice.
         if page.next.is_some() && page.entries.len() < limit {
             let message = format!(
                 "a tail begins with at most {} MiB of lines, which are only {} of these; lower the limit",
@@ -218,7 +220,7 @@ impl Tail {
         })
     }
 
-    /// Sends lines until it fails. `admit` checks the credential before each read.
+    /// Sends lines until an error occurs. `admit` checks the credential before each read.
     async fn run<A: Future<Output = Result<(), ApiError>>>(
         mut self,
         first: Batch,
@@ -257,7 +259,7 @@ impl Tail {
         }
     }
 
-    /// The lines that have arrived since the last ones. After an error, the position is unchanged.
+    /// Returns the lines that have arrived since the previous call. After an error, the position is unchanged.
     async fn next(&mut self) -> Result<Batch, ApiError> {
         let caller = Caller {
             tenant: self.tenant.clone(),

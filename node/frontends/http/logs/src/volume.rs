@@ -31,7 +31,7 @@ const DEFAULT_VOLUMES: usize = 100;
 #[serde(rename = "LokiIndexStats")]
 pub(crate) struct IndexStats {
     streams: usize,
-    /// It is 0, because lines are not stored in chunks of one stream.
+    /// Always 0, because Quorate doesn't store a stream's lines in chunks.
     chunks: u64,
     /// The bytes of the texts.
     bytes: u64,
@@ -41,7 +41,7 @@ pub(crate) struct IndexStats {
     warnings: Vec<String>,
 }
 
-/// The bytes of texts, with the largest series first.
+/// The volume of each series, in bytes of line text. The largest series is first.
 #[derive(Serialize, JsonSchema)]
 #[serde(rename = "LokiVolumes", rename_all = "camelCase")]
 pub(crate) struct Volumes<'a> {
@@ -62,7 +62,7 @@ struct Volume<'a> {
     values: Vec<(f64, String)>,
 }
 
-/// The parameter `query`, which has only matchers. `{}` has none.
+/// Parses the parameter `query`, which may have only matchers. `{}` results in an empty list.
 async fn matchers(call: &Call) -> Result<Vec<Matcher>, ApiError> {
     let text = call.query()?;
     if text.replace(' ', "") == "{}" {
@@ -105,13 +105,13 @@ fn selector(matchers: &[Matcher], required: &[&str]) -> String {
     let required = required.iter().map(|name| format!("{name}!=\"\""));
     let mut parts = Vec::from_iter(matchers.iter().map(written).chain(required));
     if parts.is_empty() {
-        // Every stream has this label.
+        // A selector can't be empty, so match a label that every stream has.
         parts.push(format!("{SERVICE_NAME}!=\"\""));
     }
     format!("{{{}}}", parts.join(", "))
 }
 
-/// The length and the end of a range, for an instant query over all of it.
+/// Returns the length of a range in milliseconds and its end, for an instant query that covers the whole range.
 fn whole(range: Window) -> (i64, Times) {
     let end_ms = to_ms(range.end_ns);
     ((end_ms - to_ms(range.start_ns)).max(1), Times::Instant(end_ms))
@@ -182,7 +182,7 @@ pub(crate) async fn range(State(app): State<App>, request: Request) -> Response 
             end_ms,
             step_ms,
         } = times::steps(&call.params, call.range()?)?;
-        // A sample has the bytes of the step before it.
+        // Begin one step after the start, because each sample counts the bytes of the step before it.
         let start_ms = end_ms.min(start_ms + step_ms);
         volumes(
             &call,
@@ -227,7 +227,8 @@ async fn volumes(call: &Call, length_ms: i64, times: Times) -> Result<Success, A
     } else if !is_by_name && !matchers.is_empty() {
         matchers.iter().map(|one| one.name().to_owned()).collect()
     } else {
-        // Without `by`, structured metadata would divide the streams.
+        // Group explicitly by all stream labels. Without `by`, the query would also split the streams by their
+        // structured metadata.
         let selection = LineSelection {
             query: query.clone(),
             window: call.range()?,
@@ -278,7 +279,7 @@ async fn volumes(call: &Call, length_ms: i64, times: Times) -> Result<Success, A
     call.data(volumes, warnings)
 }
 
-/// The bytes at each time, for each series or for each name of a label.
+/// Sums the bytes at each time, for each series or, with `is_by_name`, for each label name. The largest total is first.
 fn largest_first(series: &[MatrixSeries], is_by_name: bool) -> Vec<(LabelSet<'_>, BTreeMap<i64, u64>)> {
     let mut sums = BTreeMap::<LabelSet<'_>, BTreeMap<i64, u64>>::new();
     for one in series {

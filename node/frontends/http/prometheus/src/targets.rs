@@ -74,7 +74,7 @@ async fn pools(State(app): State<App>, head: Parts) -> JsonResult<ScrapePools> {
 struct TargetList<'a> {
     active_targets: Vec<Target<'a>>,
     dropped_targets: Vec<DroppedTarget<'a>>,
-    /// By job. It also counts the targets that are not listed.
+    /// The number of dropped targets by job, including the targets that are not listed.
     dropped_target_counts: BTreeMap<&'a str, u64>,
 }
 

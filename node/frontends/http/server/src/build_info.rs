@@ -6,7 +6,7 @@ use serde::Serialize;
 /// The release of Quorate, as the field `revision` shows it.
 pub const REVISION: &str = concat!("quorate-", env!("CARGO_PKG_VERSION"));
 
-/// The version of an API. Clients choose features by it.
+/// The version of an API. Clients use it to decide which features to enable.
 #[derive(Default, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BuildInfo {

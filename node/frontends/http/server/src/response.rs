@@ -22,7 +22,8 @@ pub type JsonResult<T> = Result<Envelope<T>, Failure>;
 /// A successful response with a `T` as its `data`.
 pub struct Envelope<T> {
     body: Bytes,
-    /// It is contravariant, so a handler may write a borrowing `T<'a>` and return an `Envelope<T<'static>>`.
+    /// The marker makes `Envelope` contravariant in `T`, so a handler may serialize a borrowing `T<'a>` and return an
+    /// `Envelope<T<'static>>`.
     kind: PhantomData<fn(T)>,
 }
 
@@ -126,7 +127,7 @@ pub fn json(body: Bytes) -> Response {
     write_json(std::iter::once(body), false)
 }
 
-/// A successful response of these pieces, which are compressed if `gzip`.
+/// Returns a successful response whose body consists of these pieces. The body is compressed if `gzip` is true.
 pub fn write_json<P>(pieces: impl Iterator<Item = P> + Send + 'static, gzip: bool) -> Response
 where
     P: AsRef<[u8]> + Into<Bytes> + Send + 'static,

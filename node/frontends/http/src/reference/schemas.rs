@@ -28,7 +28,8 @@ impl Schemas {
     pub(super) fn types(&self) -> Map<String, Value> {
         let types = self.0.borrow().definitions().clone().into_iter();
         let simplify = |(name, schema): (String, Value)| {
-            // schemars numbers a name that is taken.
+            // schemars appends a number to a name that is already taken, so a trailing digit reveals two types with the
+            // same name.
             assert!(
                 !name.ends_with(char::is_numeric),
                 "two types are named as {name} is"
@@ -44,7 +45,7 @@ pub(super) fn type_name(schema: &Value) -> Option<&str> {
     schema["$ref"].as_str()?.rsplit('/').next()
 }
 
-/// The schemas of which a value must fit one, if it is a union.
+/// Returns the alternatives of a union, or `None` if the schema isn't a union.
 pub(super) fn alternatives(schema: &Value) -> Option<Vec<Value>> {
     if let Some(kinds) = schema["type"].as_array() {
         let of_kind = |kind: &Value| {
@@ -69,7 +70,8 @@ fn simplified(schema: Value) -> Value {
     schema.into()
 }
 
-/// Removes what only Rust cares about, and `null` from optional fields: serde leaves them out instead.
+/// Removes the keywords that matter only in Rust. Also removes `null` from the types of optional fields, because serde
+/// omits such fields instead of writing `null`.
 fn simplify(schema: &mut schemars::Schema) {
     let mut value = schema.as_value().clone();
     let Some(keywords) = value.as_object_mut() else {
@@ -81,7 +83,7 @@ fn simplify(schema: &mut schemars::Schema) {
     if let Some(Value::String(description)) = keywords.get_mut("description") {
         *description = description.split_whitespace().collect::<Vec<_>>().join(" ");
     }
-    // The zero of a protobuf enum is left out, which may leave an alternative without values.
+    // Remove alternatives that have no values. They can arise because the zero value of a protobuf enum is left out.
     if let Some(Value::Array(options)) = keywords.get_mut("oneOf") {
         options.retain(|option| option["enum"] != json!([]));
     }

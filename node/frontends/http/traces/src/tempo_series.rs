@@ -4,7 +4,7 @@ use quorate_traceql::{LabelValue, MetricsResult};
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
-/// The label of an exemplar from which Grafana links to the trace.
+/// The exemplar label that Grafana uses to link to the trace.
 const TRACE_ID_LABEL: &str = "trace:id";
 
 /// The result of a TraceQL metrics query.
@@ -13,7 +13,7 @@ const TRACE_ID_LABEL: &str = "trace:id";
 pub(super) struct TempoMetrics<S> {
     series: Vec<S>,
     metrics: TempoStatistics,
-    /// It is present only if the result is not exact.
+    /// The status, which is present only if the result is not exact.
     #[serde(skip_serializing_if = "Option::is_none")]
     status: Option<TempoStatus>,
     /// Why the result is not exact.
@@ -38,9 +38,9 @@ enum TempoStatus {
 #[derive(Serialize, JsonSchema)]
 pub(super) struct TempoRangeSeries {
     labels: Vec<TempoLabel>,
-    /// The oldest is first. A step without a value has no sample.
+    /// The samples, oldest first. A step without a value has no sample.
     samples: Vec<TempoSample>,
-    /// The oldest is first.
+    /// The exemplars, oldest first.
     exemplars: Vec<TempoExemplar>,
 }
 
@@ -61,7 +61,7 @@ struct TempoSample {
     value: TempoNumber,
 }
 
-/// One of the spans behind a sample.
+/// One of the spans that contributed to a sample.
 #[derive(Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct TempoExemplar {

@@ -1,4 +1,4 @@
-//! `quorate promqltest`: Prometheus's own kind of test scripts, run over this program's storage and engine.
+//! `quorate promqltest`: runs test scripts in Prometheus's format against Quorate's storage and query engine.
 
 mod storage;
 
@@ -24,8 +24,8 @@ pub(crate) struct PromqltestArgs {
     /// Spread the series over this many shards.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=64))]
     shards: u32,
-    /// Spread the shards over this many nodes and query one of them. Each script runs twice then: with the samples of the other
-    /// nodes sent, and with parts of the queries pushed down to them.
+    /// Spread the shards over this many nodes and query one of them. Each script then runs twice: once with the other
+    /// nodes sending their samples, and once with parts of the queries pushed down to those nodes.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=64))]
     nodes: u32,
     /// The experimental PromQL features to enable, separated by commas. Without the option, everything is on, as in

@@ -23,8 +23,8 @@ use crate::call::RulerCall;
 use crate::filters::{ReceiverPattern, includes, matchers};
 use crate::json::{DeliveryJson, LabelSet, List, Time};
 
-/// How far in the future the reported end of a rule's alert is. Such an alert ends when the rule says so, but clients
-/// want a time.
+/// How far in the future the end of a rule's alert is reported to be. Such an alert ends only when its rule resolves
+/// it, but clients expect an end time.
 const UNTIL_FURTHER_NOTICE_MS: i64 = 300_000;
 
 /// Which alerts are wanted.
@@ -43,7 +43,8 @@ struct Filter {
 impl Filter {
     async fn of(app: &App, call: &RulerCall) -> Result<Filter, ApiError> {
         let params = call.params()?;
-        // An alert is routed in the same step that accepts it, so none is ever unprocessed.
+        // Only validate this parameter. An alert is routed in the same step that accepts it, so no alert is ever
+        // unprocessed.
         includes(&params, "unprocessed")?;
         Ok(Filter {
             matchers: matchers(&params, "filter")?,
@@ -86,7 +87,7 @@ pub(crate) struct RoutedAlert<'a> {
     fingerprint: String,
     receivers: Vec<ReceiverName<'a>>,
     status: AlertStatus<'a>,
-    /// Alertmanager has no such field.
+    /// The state of the alert's notifications. Alertmanager has no such field.
     deliveries: Vec<DeliveryJson<'a>>,
 }
 
@@ -142,7 +143,7 @@ fn show_alert<'a>(routed: &'a DispatchedAlert, muted_by: &'a [String], now_ms: i
     }
 }
 
-/// Responds with what `show` makes of the wanted alerts.
+/// Selects the alerts that the request asks for, and responds with the result of `show` for them.
 async fn list(
     app: &App,
     request: Request,
@@ -171,8 +172,8 @@ pub(crate) async fn groups(State(app): State<App>, request: Request) -> Response
     respond(list(&app, request, show).await)
 }
 
-/// Returns the time intervals that mute an alert for a receiver, or none if one of its routes to that receiver isn't
-/// muted.
+/// Returns the time intervals that mute an alert for a receiver. The result is empty if any of the alert's routes to
+/// that receiver isn't muted.
 fn muted_by<'a>(routed: &'a DispatchedAlert, receiver: &str) -> &'a [String] {
     let deliveries = routed
         .deliveries
@@ -191,7 +192,7 @@ fn show_groups(filter: &Filter, alerts: &[DispatchedAlert], now_ms: i64) -> Resu
                 continue;
             }
             let members = groups.entry((labels, receiver.as_str(), muted_by)).or_default();
-            // Two routes can lead an alert to the same receiver with the same labels.
+            // Add the alert only once, although two routes can lead it to the same receiver with the same group labels.
             if members.last().is_none_or(|last| !std::ptr::eq(*last, routed)) {
                 members.push(routed);
             }

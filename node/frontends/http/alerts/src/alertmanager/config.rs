@@ -28,7 +28,7 @@ const NO_CONFIG: &str = "there is no notification configuration (alertmanager st
 /// The audit log's description of a new configuration.
 const CHANGE: &str = "change the notification configuration";
 
-/// A response names at most this many warnings.
+/// The maximum number of warnings in a response.
 const MAX_WARNINGS: usize = 100;
 
 /// The configuration and its templates, as Grafana and mimirtool exchange them.
@@ -61,7 +61,7 @@ pub(crate) async fn show(State(app): State<App>, request: Request) -> Response {
                 return Err(invalid("masks", &what));
             }
         };
-        // JSON is YAML too.
+        // Write JSON, which is also valid YAML.
         let text = to_json(&ConfigWithTemplates {
             alertmanager_config: masked,
             template_files: files.collect(),
@@ -123,7 +123,8 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
         let call = RulerCall::read(&app, request).await?;
         let mut source = posted_source(&call)?;
         let mut precondition = call.precondition()?;
-        // The leader checks it too, but by then the audit log would name the sender as the author.
+        // Check the precondition early. The leader checks it too, but by then the audit log would already name the
+        // sender as the author of a change.
         if !precondition.is_empty() {
             let (old, revision) = stored(&app, &call).await?;
             if old.is_none() || revision.is_some() {

@@ -97,7 +97,7 @@ pub(crate) async fn all(State(app): State<App>, request: Request) -> Response {
 }
 
 fn show_all(params: &Params, silences: &BTreeMap<String, Silence>, now_ms: i64) -> Result<String, ApiError> {
-    // A silence passes a filter if it has that very matcher: the same name, operator and value.
+    // A silence passes a filter if it has an identical matcher, with the same name, operator and value.
     let filter: Vec<SilenceMatcher> = matchers(params, "filter")?
         .iter()
         .map(SilenceMatcher::from)
@@ -111,7 +111,8 @@ fn show_all(params: &Params, silences: &BTreeMap<String, Silence>, now_ms: i64) 
             && filter.iter().all(|wanted| silence.matchers.contains(wanted))
     });
     let mut wanted: Vec<_> = wanted.collect();
-    // As in Alertmanager: what ends next, then what begins next, then what has ended last.
+    // Sort as Alertmanager does: first the active silences that end soonest, then the pending ones that begin soonest,
+    // then the most recently expired ones.
     wanted.order_by_key(|(_, silence)| match silence.state(now_ms) {
         SilenceState::Active => (0, silence.ends_at_ms),
         SilenceState::Pending => (1, silence.starts_at_ms),

@@ -124,7 +124,7 @@ pub(crate) async fn build_info() -> JsonResult<MimirBuildInfo> {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct Receiver {
     name: String,
-    /// Those of the configuration, and `name`.
+    /// The receiver's labels from the configuration, plus the label `name`.
     labels: BTreeMap<String, String>,
 }
 
@@ -137,7 +137,8 @@ pub(crate) async fn receivers(State(app): State<App>, request: Request) -> Respo
     respond(receivers.await)
 }
 
-/// The names of the receivers that `receiver_matchers` asks for; `None` if it is not given.
+/// Returns the names of the receivers that match the parameter `receiver_matchers`, or `None` if the request lacks that
+/// parameter.
 pub(super) async fn wanted_receivers(
     app: &App,
     call: &RulerCall,
@@ -172,7 +173,8 @@ async fn matching(app: &App, call: &RulerCall, wanted: &[Matcher]) -> Result<Vec
     Ok(receivers)
 }
 
-/// The receivers of a stored configuration, in its order. It was checked when it was applied.
+/// Returns the receivers of a stored configuration, in the order in which it lists them. The configuration was
+/// validated when it was applied.
 fn read_receivers(text: &str) -> Vec<Receiver> {
     let Ok(root) = Node::parse(text) else {
         return Vec::new();

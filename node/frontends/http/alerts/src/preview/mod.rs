@@ -25,9 +25,10 @@ use crate::call::RulerCall;
 use crate::checks::posted_group;
 use crate::json::{LabelSet, Time};
 
-/// The most evaluations of all rules together. It allows a day of one rule that is evaluated every second.
+/// The maximum number of evaluations of all rules together. It is enough for one day of a rule that is evaluated every
+/// second.
 const MAX_EVALUATIONS: i64 = 100_000;
-/// How many alerts are listed. The counts include all of them.
+/// The maximum number of alerts that are listed. The counts also include the alerts that aren't listed.
 const MAX_LISTED: usize = 1_000;
 /// The time limit for simulating the notifications.
 const NOTIFICATIONS_WITHIN: Duration = Duration::from_secs(5);
@@ -42,9 +43,9 @@ pub(crate) struct RulePreview<'a> {
     interval_ms: i64,
     /// How many alerts would have fired.
     fired: usize,
-    /// How many would have ended while they were pending, or would be pending now.
+    /// How many alerts would have ended while they were pending, or would be pending now.
     only_pending: usize,
-    /// At most 1,000, by their start. Those that fired are preferred.
+    /// At most 1,000 alerts, ordered by their start. If there are more, alerts that fired are preferred.
     alerts: Vec<PreviewedAlert<'a>>,
     notified: Vec<PreviewedRecipient>,
     /// Whether the tenant has a notification configuration.
@@ -57,7 +58,7 @@ struct PreviewedAlert<'a> {
     labels: LabelSet<'a>,
     active_at: Time,
     fired_at: Option<Time>,
-    /// The first evaluation without the alert.
+    /// The time of the first evaluation that no longer returned the alert.
     ended_at: Option<Time>,
 }
 
@@ -70,13 +71,14 @@ struct PreviewedRecipient {
     /// The integration, or null if the receiver has none, so that nobody is notified.
     integration: Option<&'static str>,
     is_escalation: bool,
-    /// The notifications with firing alerts, or without an integration the alerts.
+    /// The number of notifications with firing alerts. If the receiver has no integration, it is the number of alerts.
     count: usize,
     first: Time,
     last: Time,
 }
 
-/// Ticks are multiples of the interval, as in `quorate rules replay`.
+/// Returns the evaluation times in the requested period. They are multiples of the interval, as in `quorate rules
+/// replay`.
 fn ticks(params: &Params, step_ms: i64, rules: usize, now_ms: i64) -> Result<Ticks, ApiError> {
     let end_ms = params.time_or("end", now_ms)?.min(now_ms);
     let start_ms = params.time_or("start", end_ms.saturating_sub(DAY_MS))?.max(0);
@@ -208,7 +210,8 @@ async fn notified(
     warnings: &mut Vec<String>,
 ) -> Vec<PreviewedRecipient> {
     let began = Instant::now();
-    // An alert that has just fired is followed until its first notification.
+    // Extend the simulation by the longest `group_wait`, so that an alert that fired just before the end gets its first
+    // notification.
     let wait_ms = config.routes.iter().map(|route| route.group_wait_ms).max();
     let end_ms = end_ms.saturating_add(wait_ms.unwrap_or(0).min(quorate_series::HOUR_MS));
     let mut preview = off_worker(true, || Preview::new(config, overrides, firing, end_ms));

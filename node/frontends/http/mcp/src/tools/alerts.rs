@@ -25,7 +25,7 @@ use crate::call::{Call, Words};
 use crate::report::{List, Report, exact, object, time};
 use crate::schema::number;
 
-/// The most names of alerts whose numbers are listed.
+/// The maximum number of alert names that are listed with their counts.
 const MAX_NAMES: usize = 30;
 
 async fn ask(call: &Call, request: RulerRequest) -> Result<RulerResponse, ApiError> {
@@ -39,7 +39,7 @@ fn unexpected() -> ApiError {
     )
 }
 
-/// A duration of a rule, unless it is 0.
+/// Formats a duration of a rule. Returns `None` if it is 0.
 fn duration(duration_ms: i64) -> Option<String> {
     (duration_ms > 0).then(|| format_ms(duration_ms.unsigned_abs()))
 }
@@ -63,7 +63,7 @@ pub(super) struct ListAlerts {
     /// Only those in this state. An unhandled alert fires, and is neither silenced, inhibited nor acknowledged.
     #[serde(default)]
     state: AlertState,
-    /// The most alerts to return.
+    /// The maximum number of alerts to return.
     #[serde(default = "number::<20>")]
     #[schemars(range(min = 1, max = 100))]
     limit: usize,
@@ -78,7 +78,8 @@ impl Arguments for ListAlerts {
             parse_matchers(&text).map_err(|error| invalid("match", &error.to_string()))
         })
         .await?;
-        // The health may wait in a queue, so it is read before the large lists are held.
+        // The request for the health may wait in a queue. Make it first, so that the large lists aren't held in memory
+        // during the wait.
         let health = ask(call, RulerRequest::Health).await?;
         let responses = try_join(ask(call, RulerRequest::Rules), ask(call, RulerRequest::Alerts)).await?;
         let (RulerResponse::Rules(groups), RulerResponse::Alerts(routed)) = responses else {
@@ -208,9 +209,9 @@ fn alert<'a>(entry: &'a Entry<'_>) -> ShownAlert<'a> {
 /// errors. Use it to learn what is alerted on, or how a recorded metric is computed.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListRules {
-    /// Words that must all occur in the rule's name, group, namespace or query. It is no regular expression.
+    /// Words that must all occur in the rule's name, group, namespace or query. It is not a regular expression.
     search: Option<String>,
-    /// The most rules to return.
+    /// The maximum number of rules to return.
     #[serde(default = "number::<20>")]
     #[schemars(range(min = 1, max = 100))]
     limit: usize,
@@ -289,9 +290,9 @@ fn rule<'a>(loaded: &'a LoadedGroup, rule: &'a Rule, state: &'a LoadedRule) -> S
 /// expired ones. Use it to learn why an alert notifies nobody.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListSilences {
-    /// Words that must all occur in the silence's id, matchers, author or comment. It is no regular expression.
+    /// Words that must all occur in the silence's id, matchers, author or comment. It is not a regular expression.
     search: Option<String>,
-    /// The most silences to return.
+    /// The maximum number of silences to return.
     #[serde(default = "number::<20>")]
     #[schemars(range(min = 1, max = 100))]
     limit: usize,

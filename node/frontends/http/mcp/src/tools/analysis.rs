@@ -15,7 +15,7 @@ use crate::schema::number;
 
 /// The fields of a diagnosis that are times in Unix seconds.
 const TIMES: [&str; 4] = ["start", "end", "time", "onset"];
-/// How many of the changes that are folded into another one are named.
+/// The maximum number of similar changes that are listed under a change.
 const MAX_SIMILAR: usize = 3;
 
 /// Finds what else changed when an alert began, when an expression changed, or at a time. It compares all series and the
@@ -29,15 +29,15 @@ pub(super) struct Diagnose {
     alert: Option<String>,
     /// A PromQL expression that shows the symptom.
     query: Option<String>,
-    /// About when the change began: `now-20m`, RFC 3339 or Unix seconds. Default with `query`: now.
+    /// Approximately when the change began: `now-20m`, RFC 3339 or Unix seconds. Default with `query`: now.
     time: Option<String>,
-    /// How long before that time to compare, such as `2h`. The default follows the data.
+    /// How long before that time to compare, such as `2h`. Default: chosen from the data.
     before: Option<String>,
-    /// How long after that time to compare. The default follows the data.
+    /// How long after that time to compare. Default: chosen from the data.
     after: Option<String>,
     /// Compare only the series of this selector, such as `{namespace="shop"}`.
     r#match: Option<String>,
-    /// The most changes to return.
+    /// The maximum number of changes to return.
     #[serde(default = "number::<{ diagnose::DEFAULT_LIMIT }>")]
     #[schemars(range(min = 1, max = 30))]
     limit: usize,
@@ -51,7 +51,7 @@ impl Arguments for Diagnose {
         let time_ms = call.time(self.time.as_deref())?;
         let params = DiagnoseParams {
             subject: Subject::of(self.alert, self.query, time_ms, call.now_ms)?,
-            // One more shows whether there are more.
+            // Ask for one extra change, to find out whether the list is truncated.
             limit: self.limit + 1,
             before_ms: duration_ms("before", self.before.as_deref())?,
             after_ms: duration_ms("after", self.after.as_deref())?,
@@ -125,7 +125,7 @@ pub(super) struct Explain {
     query: String,
     /// The time of the values: `now-1h`, RFC 3339 or Unix seconds. Default: now.
     time: Option<String>,
-    /// The most series to return.
+    /// The maximum number of series to return.
     #[serde(default = "number::<10>")]
     #[schemars(range(min = 1, max = 100))]
     limit: usize,

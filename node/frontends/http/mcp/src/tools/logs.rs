@@ -47,9 +47,9 @@ pub(super) struct QueryLogs {
     end: Option<String>,
     /// For a log query: which lines come first. Default: newest.
     first: Option<First>,
-    /// For a metric query: the distance of evaluations, such as `1m`. The default is usually right.
+    /// For a metric query: the time between evaluations, such as `1m`. The default is usually right.
     step: Option<String>,
-    /// The most lines or series to return.
+    /// The maximum number of lines or series to return.
     #[serde(default = "number::<20>")]
     #[schemars(range(min = 1, max = 100))]
     limit: usize,
@@ -87,7 +87,7 @@ impl QueryLogs {
                 Some(First::Oldest) => Direction::Forward,
                 Some(First::Newest) | None => Direction::Backward,
             },
-            // One more shows whether there are more.
+            // Ask for one extra line, to find out whether the list is truncated.
             limit: self.limit + 1,
             cursor: None,
         };
@@ -156,7 +156,8 @@ fn lines_report(range: Range, page: &LinePage, direction: Direction, limit: usiz
     });
     let time_ms = |entry: &Entry| entry.time_ns / NS_PER_MS;
     let advice = match direction {
-        // The usual advice would lead to the same lines again.
+        // All shown lines have the same time, so the usual advice to change the time range would return the same lines
+        // again.
         _ if entries.len() > 1
             && entries.first().map(time_ms) == entries.get(limit - 1).or(entries.last()).map(time_ms) =>
         {
@@ -189,7 +190,7 @@ pub(super) struct ListLogPatterns {
     start: Option<String>,
     /// Like `start`. Default: now.
     end: Option<String>,
-    /// The most patterns to return.
+    /// The maximum number of patterns to return.
     #[serde(default = "number::<20>")]
     #[schemars(range(min = 1, max = 100))]
     limit: usize,
@@ -254,7 +255,8 @@ struct ShownPattern<'a> {
 fn pattern(pattern: &LinePattern) -> ShownPattern<'_> {
     let mut counts = [0; PARTS as usize];
     for (step, lines) in &pattern.steps {
-        // The range includes its end, which would begin a further step.
+        // The range includes its end, so a line at exactly that time falls into an extra step. Count it in the last
+        // part.
         counts[(*step as usize).min(PARTS as usize - 1)] += lines;
     }
     ShownPattern {

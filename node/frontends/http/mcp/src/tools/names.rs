@@ -20,17 +20,17 @@ use crate::call::{Call, Range, Words};
 use crate::report::{List, Report, object};
 use crate::schema::number;
 
-/// Searching more names would delay the other tasks of a worker.
+/// A search in more names than this is moved off the async worker, because it would delay the worker's other tasks.
 const MANY_NAMES: usize = 1_000;
-/// What the series of a metric family add to its name, under which its metadata is stored.
+/// The suffixes that series add to the name of their metric family. Metadata is stored under the name of the family.
 const SUFFIXES: [&str; 6] = ["_total", "_bucket", "_count", "_sum", "_created", "_info"];
 const SELECTOR_ADVICE: &str =
     "`match` is one series selector without functions, such as up or {job=\"api\"}.";
 const NARROW: &str = "Narrow it with `search` or `match`, or raise `limit`.";
 const NOTHING: &str = "Nothing was found in this time range. Try an earlier `start`, or fewer conditions.";
 
-/// Returns how many names to read for a list of `limit`. One more shows whether there are others. A search needs all
-/// names, because replicas don't apply it.
+/// Returns how many names to read for a list of `limit` names. One extra name shows whether the list is truncated. A
+/// search needs all names, because the replicas don't filter by it.
 fn names_to_read(words: &Words, limit: usize) -> Option<usize> {
     words.is_empty().then_some(limit + 1)
 }
@@ -66,15 +66,16 @@ async fn meta_params(
 /// Lists the names of metrics, with their type, unit and help text where these are known. Call it before you write PromQL.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListMetrics {
-    /// Words that must all occur in the name or the help text, such as `http duration`. It is no regular expression.
+    /// Words that must all occur in the name or the help text, such as `http duration`. It is not a regular expression.
     search: Option<String>,
     /// Only the metrics of this series selector, such as `{job="api"}`.
     r#match: Option<String>,
-    /// Only the metrics with samples since `now-1d`, RFC 3339 or Unix seconds. Default: an hour before `end`.
+    /// Only the metrics with samples since this time: `now-1d`, RFC 3339 or Unix seconds. Default: an hour before
+    /// `end`.
     start: Option<String>,
     /// Like `start`. Default: now.
     end: Option<String>,
-    /// The most metrics to return.
+    /// The maximum number of metrics to return.
     #[serde(default = "number::<50>")]
     #[schemars(range(min = 1, max = 500))]
     limit: usize,
@@ -147,20 +148,20 @@ enum Signal {
 /// that one instead. Services are usually `job` in metrics, `service_name` in logs and `resource.service.name` in traces.
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct ListLabels {
-    /// Whose labels to list.
+    /// The signal whose labels to list.
     #[serde(default)]
     signal: Signal,
     /// The label whose values to list. For traces, an attribute with its scope, such as `span.http.route`, or `name`.
     label: Option<String>,
     /// Only those of this selector: `up{job="api"}` for metrics, `{service_name="api"}` for logs, `{ status = error }` for traces.
     r#match: Option<String>,
-    /// Words that must all occur in the name or value. It is no regular expression.
+    /// Words that must all occur in the name or value. It is not a regular expression.
     search: Option<String>,
     /// `now-1d`, RFC 3339 or Unix seconds. Default: an hour before `end`.
     start: Option<String>,
     /// Like `start`. Default: now.
     end: Option<String>,
-    /// The most names or values to return.
+    /// The maximum number of names or values to return.
     #[serde(default = "number::<100>")]
     #[schemars(range(min = 1, max = 1000))]
     limit: usize,
@@ -268,7 +269,7 @@ async fn of_traces(
     ))
 }
 
-/// An attribute as TraceQL needs it.
+/// Formats the name of an attribute in TraceQL syntax.
 fn attribute_name(scope: &str, key: &str) -> String {
     if key
         .chars()
@@ -291,11 +292,11 @@ fn texts<T>(listed: &Listed<T>, show: impl Fn(&T) -> String) -> Found {
 pub(super) struct ListSeries {
     /// A series selector, such as `http_requests_total{job="api"}`.
     r#match: String,
-    /// Only the series with samples since `now-1d`, RFC 3339 or Unix seconds. Default: an hour before `end`.
+    /// Only the series with samples since this time: `now-1d`, RFC 3339 or Unix seconds. Default: an hour before `end`.
     start: Option<String>,
     /// Like `start`. Default: now.
     end: Option<String>,
-    /// The most series to return.
+    /// The maximum number of series to return.
     #[serde(default = "number::<20>")]
     #[schemars(range(min = 1, max = 200))]
     limit: usize,

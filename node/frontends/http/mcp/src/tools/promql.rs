@@ -24,7 +24,7 @@ pub(super) struct Query {
     query: String,
     /// When to evaluate it: `now-1h`, RFC 3339 or Unix seconds. Default: now.
     time: Option<String>,
-    /// The most series to return.
+    /// The maximum number of series to return.
     #[serde(default = "number::<20>")]
     #[schemars(range(min = 1, max = 200))]
     limit: usize,
@@ -64,12 +64,13 @@ pub(super) struct QueryRange {
     start: Option<String>,
     /// Like `start`. Default: now.
     end: Option<String>,
-    /// The distance of evaluations, such as `1m`. It doesn't change the size of the result, so the default is usually right.
+    /// The time between evaluations, such as `1m`. It doesn't change the size of the result, so the default is usually
+    /// right.
     step: Option<String>,
     /// Which series come first: those with the highest maximum, or those with the lowest minimum.
     #[serde(default)]
     order: Order,
-    /// The most series to return.
+    /// The maximum number of series to return.
     #[serde(default = "number::<10>")]
     #[schemars(range(min = 1, max = 50))]
     limit: usize,

@@ -1,4 +1,5 @@
-//! The result of a query of PromQL or LogQL in few bytes. A series becomes a summary, and the points that show its shape.
+//! Condenses the result of a PromQL or LogQL query. Each series is reduced to a summary and a few points that show its
+//! shape.
 
 use quorate_config::duration::format_ms;
 use quorate_promql::value::{MatrixSeries, Value as QueryValue, VectorSample};
@@ -11,13 +12,14 @@ use serde_json::Value;
 use crate::call::Steps;
 use crate::report::{List, MAX_ENTRIES, Report, exact, object, rounded, time};
 
-/// The points that the series of one result share.
+/// The total number of points in a result, which are divided among its series.
 const POINTS: usize = 240;
-/// The fewest points of a series: its ends, and two minima and maxima.
+/// The minimum number of points of a series: its two ends, two minima and two maxima.
 const MIN_POINTS: usize = 6;
-/// With longer steps, a query of the usual `[5m]` or of a gauge skips samples.
+/// A result with a longer step than this gets a note that spikes may be missed. With such steps, a query of a gauge or
+/// with the usual `[5m]` can skip samples.
 const FINE_STEP_MS: i64 = 60_000;
-/// Summarizing more would delay the other tasks of a worker.
+/// Summarizing more series than this is moved off the async worker, because it would delay the worker's other tasks.
 const MANY_SERIES: usize = 100;
 const HISTOGRAMS: &str =
     "The value of a native histogram is its sum. Apply histogram_quantile or histogram_count to it.";
@@ -172,7 +174,7 @@ fn write_matrix(
     report.list(List::new("series", limit, advice), items);
 }
 
-/// Where the first minimum and the first maximum are, unless all values are NaN.
+/// Returns the positions of the first minimum and the first maximum, or `None` if all values are NaN.
 fn extremes(values: &[f64]) -> Option<[usize; 2]> {
     let first = values.iter().position(|value| !value.is_nan())?;
     let [mut min, mut max] = [first; 2];
@@ -186,8 +188,8 @@ fn extremes(values: &[f64]) -> Option<[usize; 2]> {
     Some([min, max])
 }
 
-/// The positions of at most `points` values: the ends, and the extremes of equal parts. A mean or every n-th value would hide
-/// a spike.
+/// Returns the positions of at most `points` values: the first and the last value, and the minimum and maximum of each
+/// of several equal parts of the series. A mean or every n-th value would hide a spike.
 fn outline(values: &[f64], points: usize) -> Vec<usize> {
     if values.len() <= points {
         return (0..values.len()).collect();

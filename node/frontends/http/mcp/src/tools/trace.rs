@@ -24,7 +24,7 @@ use crate::report::{List, Report, exact, rounded, time_of_ns};
 use crate::schema::number;
 
 const MAX_OPERATIONS: usize = 10;
-/// The name of the event that OpenTelemetry records an error in.
+/// The name of the span event in which OpenTelemetry records an error.
 const EXCEPTION: &str = "exception";
 
 /// Summarizes one trace: its failed spans with their attributes and exceptions, its slowest spans, and the operations that
@@ -36,7 +36,7 @@ pub(super) struct GetTrace {
     trace_id: String,
     /// The id of one of its spans.
     span_id: Option<String>,
-    /// The most entries of each list of spans, events or links.
+    /// The maximum number of entries of each list of spans, events or links.
     #[serde(default = "number::<15>")]
     #[schemars(range(min = 1, max = 100))]
     limit: usize,
@@ -163,7 +163,7 @@ pub(crate) fn trace_report(
 struct Tree<'a> {
     spans: &'a [Span],
     start_ns: u64,
-    /// The children of each span, by their start.
+    /// The children of each span, ordered by their start.
     children: HashMap<SpanId, Vec<&'a Span>>,
 }
 
@@ -197,8 +197,8 @@ impl<'a> Tree<'a> {
         self.children.get(&span.span_id).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the time within a span in which none of its children ran. If spans were ranked by duration instead, the
-    /// slowest would all be the ancestors of one span.
+    /// Returns the time within a span in which none of its children ran. Spans are ranked by this time, because in a
+    /// ranking by duration the ancestors of one slow span would fill the list.
     fn self_ns(&self, span: &Span) -> u64 {
         let mut own_ns = 0;
         let mut covered_to_ns = span.start_ns;
@@ -211,10 +211,11 @@ impl<'a> Tree<'a> {
 
     fn write_overview(&self, report: &mut Report, limit: usize) {
         let mut timed = Vec::from_iter(self.spans.iter().map(|span| (span, self.self_ns(span))));
-        // An error usually passes up through the callers, so those without a failed child say the most.
+        // An error usually propagates up through the callers, so failed spans without a failed child are the most
+        // informative.
         let mut failed = Vec::from_iter(self.spans.iter().filter(|span| has_failed(span)));
         failed.order_by_cached_key(|span| self.children(span).iter().any(|child| has_failed(child)));
-        // Operations take turns, so that a thousand equal errors don't hide a different one.
+        // Order the spans round-robin by operation, so that a thousand equal errors don't hide a different one.
         let mut turns = HashMap::<(&str, &str), usize>::new();
         let mut failed = Vec::from_iter(failed.into_iter().map(|span| {
             let turn = turns.entry((span.service(), &span.name)).or_default();

@@ -14,7 +14,7 @@ use crate::call::Call;
 use crate::report::{List, Report, time_of_ns};
 use crate::schema::number;
 
-/// How many of the spans that match are shown of each trace.
+/// The maximum number of matching spans that are shown for each trace.
 const MATCHED_SPANS: usize = 3;
 
 /// Finds the newest traces that match TraceQL, such as `{ resource.service.name = "api" && status = error }` or
@@ -28,7 +28,7 @@ pub(super) struct SearchTraces {
     start: Option<String>,
     /// Like `start`. Default: now.
     end: Option<String>,
-    /// The most traces to return.
+    /// The maximum number of traces to return.
     #[serde(default = "number::<10>")]
     #[schemars(range(min = 1, max = 50))]
     limit: usize,
@@ -43,7 +43,7 @@ impl Arguments for SearchTraces {
         let search = Search {
             query: Query::TraceQl(self.query),
             window: range.window(),
-            // One more shows whether there are more.
+            // Ask for one extra trace, to find out whether the list is truncated.
             limit: self.limit + 1,
             spans_per_set: MATCHED_SPANS,
             wants_only_ids: false,

@@ -12,7 +12,7 @@ use super::filter_path::Filter;
 const UPDATE: &str = "Quorate stores log lines, which never change; send the action index or create";
 const DELETE: &str = "Quorate deletes log lines by a LogQL query, not by their id; use `quorate logs delete`";
 
-/// What has become of an item. `filter_path` may leave out any field.
+/// The outcome of one item of the request. `filter_path` may leave out any field.
 #[derive(Serialize, JsonSchema)]
 #[serde(rename = "BulkItem")]
 pub(super) struct Outcome<'a> {
@@ -61,7 +61,7 @@ impl Kept {
         }
     }
 
-    /// As in Elasticsearch, an item without a field is left out.
+    /// Returns `None` if `filter_path` keeps none of the item's fields. As in Elasticsearch, such an item is left out.
     fn outcome(self, item: &BulkItem) -> Option<Outcome<'_>> {
         let is_update = item.action == BulkAction::Update;
         let outcome = Outcome {
@@ -85,13 +85,13 @@ pub(super) struct Pieces {
     next: Option<String>,
     items: std::vec::IntoIter<BulkItem>,
     kept: [Kept; BulkAction::ALL.len()],
-    /// What comes before the first item, until that is written.
+    /// The text that precedes the first item. It is `None` after it has been written.
     opening: Option<&'static str>,
     _charge: ResponseCharge,
 }
 
 impl Pieces {
-    /// A piece ends with the item that makes it this long.
+    /// The target size of a piece. A piece ends after the first item that makes it at least this long.
     pub(super) const BYTES: usize = 32 << 10;
 
     pub(super) fn new(
