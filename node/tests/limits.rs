@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::process::{Command, Output, Stdio};
 
 use crate::support::{
-    Cluster, assert_contains, data, float_series, is_missing, now_ms, own_metric, quorate, remote_write,
-    tsdb_admin, wait_for, wait_until,
+    Cluster, assert_contains, data, exposed_metric, float_series, is_missing, now_ms, own_metric, quorate,
+    remote_write, tsdb_admin, wait_for, wait_until,
 };
 
 const ADMIN: [(&str, &str); 1] = [("QUORATE_ENABLE_ADMIN_API", "true")];
@@ -121,6 +121,34 @@ fn a_tenant_gets_all_of_its_limit_and_its_refusals_cost_no_further_entries() {
     }
     // Each write adds one entry, and the rules group adds some entries of its own.
     assert!(entries() - before < 75.0, "{before} entries, then {}", entries());
+}
+
+/// Each change of `max_series` voids all quotas. If a command waited for the shards to report their quotas to the meta
+/// group, concurrent commands would void each other's reports, and have to repeat them.
+#[test]
+fn concurrent_changes_of_limits_cost_the_meta_group_one_entry_each() {
+    const OPERATORS: u32 = 16;
+    const CHANGES_EACH: u32 = 4;
+    let cluster = &Cluster::temporary(3, &[]);
+    let entries = || exposed_metric(cluster.http(0), "quorate_group_last_log_index{group=\"0\"}");
+    let before = entries();
+    std::thread::scope(|scope| {
+        for operator in 0..OPERATORS {
+            scope.spawn(move || {
+                for limit in 1..=CHANGES_EACH {
+                    set(cluster, &format!("max_series={limit} --for team-{operator}"));
+                }
+            });
+        }
+    });
+    let added = entries() - before;
+    // The bound leaves room for the entries of a new cluster's background work.
+    assert!(added < f64::from(2 * OPERATORS * CHANGES_EACH), "{added} entries");
+
+    // The last limit is in force, although no shard has reported its quota yet.
+    set(cluster, "max_series=10 --for default");
+    let (status, text) = write(cluster, 1, "load", 0..40, 1, now_ms());
+    assert_eq!((status, count(cluster)), (400, 10), "{text}");
 }
 
 #[test]

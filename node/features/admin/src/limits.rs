@@ -80,7 +80,7 @@ pub(super) async fn set(
     warn_of_local_retentions(&*view.known()?, &wanted);
     let shards: Vec<u32> = view.get().map(|v| v.shards().collect()).unwrap_or_default();
     let deadline = Instant::now() + timeout;
-    let spread = commands.spread_limits(shards.into_iter(), tenant, deadline);
+    let spread = commands.spread_limits(shards.into_iter(), deadline);
     // The limits are set even if this fails. A shard without a leader gets the limits when it has elected one.
     spread.await.map_err(|e| {
         let what = format!("the limits are set, but not in force everywhere yet: {e}");

@@ -102,15 +102,18 @@ impl ShardCommands {
 
     /// Writes the limits that this node knows into the log of each of `shards`, so that no shard keeps enforcing older
     /// limits.
+    ///
+    /// The request names no tenant, so the shards don't report their quotas. A report is valid only in the current
+    /// epoch, so concurrent changes of limits would keep voiding each other's reports. The first write that needs quota
+    /// asks for the reports instead.
     pub async fn spread_limits(
         &self,
         shards: impl Iterator<Item = u32>,
-        tenant: Option<&str>,
         deadline: Instant,
     ) -> Result<(), ApiError> {
         let body = Body::Quota(QuotaRequest {
             meta_index: self.quotas.meta_index(),
-            ..self.quotas.request(tenant.unwrap_or_default())?
+            ..self.quotas.request("")?
         });
         let runs = shards.map(|shard| self.run(shard, &body, deadline));
         let outcomes = futures_util::future::join_all(runs).await;
