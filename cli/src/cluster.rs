@@ -40,6 +40,9 @@ enum ClusterCommand {
     ///
     /// The shards are compared first. After that, each span group and line group may take up to an hour, or up to
     /// --timeout if that is longer.
+    ///
+    /// A group is "still moving" if its replicas have applied different numbers of entries, so that they can't be
+    /// compared. This doesn't make the command fail. Run it again while nothing is written.
     Checksums {
         /// Print JSON.
         #[arg(long)]

@@ -19,9 +19,7 @@ pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table
     table.force_no_tty();
     table.load_style(presets::UTF8_BORDERS_ONLY);
     table.set_content_arrangement(ContentArrangement::Dynamic);
-    if let Some(reported) = table.width() {
-        table.set_width(usable_width(reported));
-    }
+    set_usable_width(&mut table);
     table.set_header(header);
     for at in right {
         if let Some(column) = table.column_mut(*at) {
@@ -31,15 +29,19 @@ pub(super) fn table<const N: usize>(header: [&str; N], right: &[usize]) -> Table
     table
 }
 
-/// Returns the width that a terminal reports, or the default if it reports 0. For example, the terminal of `script`
-/// reports 0 in a pipeline.
-fn usable_width(reported: u16) -> u16 {
-    if reported == 0 { DEFAULT_WIDTH } else { reported }
+/// Gives a table the default width if its terminal reports a width of 0. For example, the terminal of `script` does
+/// that in a pipeline.
+fn set_usable_width(table: &mut Table) {
+    if table.width() == Some(0) {
+        table.set_width(DEFAULT_WIDTH);
+    }
 }
 
 /// The terminal's width in characters, or a default.
 pub(super) fn terminal_width() -> usize {
-    let width = Table::new().width().map_or(DEFAULT_WIDTH, usable_width);
+    let mut table = Table::new();
+    set_usable_width(&mut table);
+    let width = table.width().unwrap_or(DEFAULT_WIDTH);
     usize::from(width).clamp(40, 400)
 }
 
@@ -193,7 +195,11 @@ mod tests {
 
     #[test]
     fn only_a_terminal_without_a_size_gets_the_default_width() {
-        assert_eq!(usable_width(0), DEFAULT_WIDTH);
-        assert_eq!(usable_width(30), 30);
+        for (reported, used) in [(0, DEFAULT_WIDTH), (30, 30)] {
+            let mut table = Table::new();
+            table.set_width(reported);
+            set_usable_width(&mut table);
+            assert_eq!(table.width(), Some(used));
+        }
     }
 }
