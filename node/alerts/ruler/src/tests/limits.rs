@@ -19,9 +19,7 @@ async fn tick() {
 }
 
 async fn rules(world: &World, tenant: &str) -> Vec<LoadedRule> {
-    let Ok(RulerResponse::Rules(groups)) = world.message(tenant, RulerRequest::Rules).await else {
-        panic!("no rules")
-    };
+    let groups = world.loaded_groups(tenant).await;
     groups.into_iter().flat_map(|group| group.rules).collect()
 }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_alerting::rules::{ActiveAlert, Language, RuleGroup};
-use quorate_ruler_api::{LoadedGroup, RulerRequest, RulerResponse};
+use quorate_ruler_api::RulerRequest;
 use tokio::time::sleep;
 
 use super::world::{CONFIG, RULES, Setting, Trouble, World};
@@ -23,16 +23,9 @@ fn rules(name: &str, word: &str, keys: &str) -> String {
     format!("{{name: {name}, rules: [{{alert: Down, expr: '{expr}', {keys}}}]}}")
 }
 
-async fn loaded(world: &World, tenant: &str) -> Vec<LoadedGroup> {
-    match world.message(tenant, RulerRequest::Rules).await {
-        Ok(RulerResponse::Rules(groups)) => groups,
-        other => panic!("{other:?}"),
-    }
-}
-
 /// The alerts of the first rule of a tenant, just after its next evaluation.
 async fn next_alerts(world: &World, tenant: &str) -> Vec<ActiveAlert> {
-    let before_ms = loaded(world, tenant).await[0].last_tick_ms;
+    let before_ms = world.loaded_groups(tenant).await[0].last_tick_ms;
     let deadline = tokio::time::Instant::now() + 10 * INTERVAL;
     loop {
         assert!(
@@ -40,7 +33,7 @@ async fn next_alerts(world: &World, tenant: &str) -> Vec<ActiveAlert> {
             "the group is not evaluated"
         );
         sleep(Duration::from_millis(200)).await;
-        let mut group = loaded(world, tenant).await.remove(0);
+        let mut group = world.loaded_groups(tenant).await.remove(0);
         if group.last_tick_ms > before_ms {
             return group.rules.remove(0).alerts;
         }
@@ -85,14 +78,14 @@ fn slow_scans_delay_no_other_group() {
         }
         for _ in 0..180 {
             sleep(Duration::from_secs(1)).await;
-            let a = loaded(world, "a").await;
-            let b = loaded(world, "b").await;
+            let a = world.loaded_groups("a").await;
+            let b = world.loaded_groups("b").await;
             for quick in a[..2].iter().chain(&b) {
                 let late_ms = world.now_ms() - quick.last_tick_ms - quick.interval_ms;
                 assert!(late_ms < 1_000, "{:?} is {late_ms} ms late", quick.group.name);
             }
         }
-        for slow in &loaded(world, "a").await[2..] {
+        for slow in &world.loaded_groups("a").await[2..] {
             assert!(slow.rules[0].last_error.contains("stopped after 15s"), "{slow:?}");
         }
     });
@@ -167,7 +160,7 @@ fn a_change_touches_only_groups_in_its_languages() {
             world.put_rules("a", RULES).await;
             world.put_rules("a", &rules("logs", "x", "")).await;
             world.message("a", request.in_languages(languages)).await.unwrap();
-            let groups = loaded(world, "a").await;
+            let groups = world.loaded_groups("a").await;
             assert_eq!(Vec::from_iter(groups.iter().map(|one| &*one.group.name)), left);
         }
         world.put_rules("a", RULES).await;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use quorate_ruler_api::{RulerRequest, RulerResponse};
 use tokio::time::{sleep, timeout};
 
 use super::world::{AlertsWrite, CONFIG, Delivery, Setting, Storage, World, until};
@@ -11,6 +10,8 @@ use crate::rows::{self, Kind};
 /// The smallest number of alerts at which writing their `ALERTS` samples is deferred.
 const ALERTS: usize = 5_000;
 const POLL: Duration = Duration::from_millis(10);
+/// How often a rule's status is read. This is rare, because each response copies all alerts of the storm.
+const STATUS_POLL: Duration = Duration::from_secs(5);
 const LARGE: Setting = Setting {
     limits_factor: 25,
     ..Setting::USUAL
@@ -41,14 +42,12 @@ async fn first_write(world: &World) -> AlertsWrite {
 
 async fn first_error(world: &World) -> String {
     loop {
-        let Ok(RulerResponse::Rules(groups)) = world.message("t", RulerRequest::Rules).await else {
-            panic!("no rules")
-        };
+        let groups = world.loaded_groups("t").await;
         let error = &groups[0].rules[0].last_error;
         if !error.is_empty() {
             return error.to_string();
         }
-        sleep(Duration::from_secs(5)).await;
+        sleep(STATUS_POLL).await;
     }
 }
 
@@ -132,9 +131,7 @@ fn a_later_rule_of_the_group_sees_the_series_of_a_storm_at_the_same_tick() {
     World::with(1, setting, async |world| {
         start_storm(world, "5m", "{alert: Reader, expr: ALERTS}").await;
         first_delivery(world).await;
-        let Ok(RulerResponse::Rules(groups)) = world.message("t", RulerRequest::Rules).await else {
-            panic!("no rules")
-        };
+        let groups = world.loaded_groups("t").await;
         let alerts = groups[0].rules[1].alerts.iter();
         let seen = Vec::from_iter(alerts.filter_map(|alert| alert.labels.get("instance")));
         assert_eq!(seen, [format!("sees {ALERTS}")]);
@@ -147,9 +144,7 @@ async fn few_alerts_and_their_reader(world: &World) -> (String, usize) {
     let group = "{name: g, interval: 5m, rules: [{alert: Few, expr: '3'}, {alert: Reader, expr: ALERTS}]}";
     world.set_up("t", CONFIG, group).await;
     first_delivery(world).await;
-    let Ok(RulerResponse::Rules(groups)) = world.message("t", RulerRequest::Rules).await else {
-        panic!("no rules")
-    };
+    let groups = world.loaded_groups("t").await;
     let rules = &groups[0].rules;
     (rules[0].last_error.to_string(), rules[1].alerts.len())
 }
@@ -190,7 +185,7 @@ fn a_storm_is_sent_and_its_rule_says_so_if_its_series_are_not_stored() {
         start_storm(world, "1m", "").await;
         assert_eq!(first_delivery(world).await.alerts.len(), ALERTS);
         // The error appears in the rule's status only at the next evaluation.
-        let shown = timeout(Duration::from_mins(2), first_error(world)).await;
+        let shown = timeout(Duration::from_mins(1) + STATUS_POLL, first_error(world)).await;
         let error = shown.expect("the rule shows no error");
         assert!(error.contains("ALERTS is not stored"), "{error}");
     });

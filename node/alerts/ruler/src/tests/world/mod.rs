@@ -22,7 +22,7 @@ use quorate_promql::value::{Value, VectorSample};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::{WatchCallRequest, WatchCallResponse};
 use quorate_raft_log::{LogPosition, Payload, StateMachine as _};
-use quorate_ruler_api::{NoExternalAlerting, NotifySource, RulerRequest, RulerResponse};
+use quorate_ruler_api::{LoadedGroup, NoExternalAlerting, NotifySource, RulerRequest, RulerResponse};
 use quorate_runtime::Clock;
 use quorate_series::Labels;
 use rand::rngs::StdRng;
@@ -374,6 +374,14 @@ impl World {
         };
         let tenant = tenant.to_owned();
         ruler.call(Message::Request { tenant, request }).await
+    }
+
+    /// Returns a tenant's rule groups, as the leader has loaded them.
+    pub(super) async fn loaded_groups(&self, tenant: &str) -> Vec<LoadedGroup> {
+        match self.message(tenant, RulerRequest::Rules).await {
+            Ok(RulerResponse::Rules(groups)) => groups,
+            other => panic!("expected rule groups, found {other:?}"),
+        }
     }
 
     /// Sends a request of the default tenant to a node that is currently running. The node may fail before it responds.
