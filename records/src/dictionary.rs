@@ -69,11 +69,17 @@ pub(crate) fn plane_starts(codes: &[u8]) -> Vec<usize> {
     (1..planes).map(start).collect()
 }
 
+/// Returns the *symbol* that is stored for a row: 0 if the row's item is new, and otherwise the item's code plus 1. A
+/// column of unique items thus has only zeros, which compress to almost nothing.
+#[inline]
+fn symbol(code: u32, is_new: bool) -> u32 {
+    if is_new { 0 } else { code + 1 }
+}
+
 #[derive(Default)]
 pub(crate) struct DictionaryBuilder {
     items: Interner,
-    /// The symbol of each row: 0 if the row's item is new, and otherwise the item's code plus 1. A column of unique
-    /// items thus has only zeros, which compress to almost nothing.
+    /// The [`symbol`] of each row.
     symbols: Vec<u32>,
     last: Option<u32>,
 }
@@ -93,7 +99,7 @@ impl DictionaryBuilder {
         };
         self.last = Some(code);
         let is_new = code as usize == known;
-        self.symbols.push(if is_new { 0 } else { code + 1 });
+        self.symbols.push(symbol(code, is_new));
         if is_new { 2 + item.len() } else { 1 }
     }
 
@@ -105,7 +111,7 @@ impl DictionaryBuilder {
         item: impl FnOnce() -> &'a [u8],
     ) -> usize {
         if let Some(code) = *known {
-            self.symbols.push(code + 1);
+            self.symbols.push(symbol(code, false));
             return 1;
         }
         let bytes = self.push(item());
@@ -153,7 +159,7 @@ fn codes_to_symbols(codes: &[u32]) -> Vec<u32> {
     let mut known = 0;
     for &code in codes {
         let is_new = code == known;
-        symbols.push(if is_new { 0 } else { code + 1 });
+        symbols.push(symbol(code, is_new));
         known += u32::from(is_new);
     }
     symbols

@@ -36,6 +36,8 @@ impl<'a> Punctuation<'a> {
     }
 
     /// Returns the offset of the next punctuation at or after the offset `from`, and moves the cursor past it.
+    // This function and `closing_quote` are inlined, because most calls only take a bit from `pending`, which costs less
+    // than a call.
     #[inline(always)]
     pub(super) fn next_from(&mut self, from: usize) -> Option<usize> {
         loop {
@@ -51,6 +53,7 @@ impl<'a> Punctuation<'a> {
     }
 
     /// Searches the next chunk. Returns `None` at the end of the template.
+    // This function isn't inlined, so that the many inlined copies of `next_from` stay small.
     #[inline(never)]
     fn search_chunk(&mut self) -> Option<()> {
         let rest = self.template.get(self.searched..)?;
