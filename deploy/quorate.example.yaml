@@ -61,8 +61,8 @@ peers:
 # separate the values by commas.
 join: ""
 
-# The token that `quorate cluster invite` printed. It is used only until this node has joined. A
-# node that has its certificate already needs none.
+# The token that `quorate cluster invite` printed. It is used only until this node has joined. A node that
+# already has its certificate needs no token.
 join_token: ""
 
 # A file that holds the value of `join_token`.
@@ -73,16 +73,17 @@ join_token_file: ""
 # either value.
 allow_bootstrap: true
 
-# A store with backups, written like `store.url`. Empty nodes that all have this key form a new
-# cluster from its newest backup. The other keys of `store` give the key and the credentials.
+# A store with backups, in the same form as `store.url`. If all nodes are empty and have this setting, they
+# form a new cluster from the store's newest backup. The encryption key and the credentials are taken from the
+# section `store`.
 restore_from: ""
 
-# With `restore_from`, the name of a backup, or a time in RFC 3339 to take the last backup that was
-# finished by then.
+# The backup that `restore_from` restores. Give its name, or a time in RFC 3339 to take the last backup that
+# was finished by then.
 restore_at: ""
 
-# The number of shards. It is fixed when the cluster is formed. With `restore_from`, the default is the
-# backup's number, and a multiple of that splits its shards.
+# The number of shards. It is fixed when the cluster is formed. With `restore_from`, the default is the number
+# of shards in the backup. Give a multiple of that number to split the backup's shards.
 shards: 8
 
 # The number of replicas of each shard. A write is acknowledged once a majority of them has it on
@@ -116,7 +117,8 @@ oidc:
   # The issuer URL of the identity provider, exactly as its tokens have it:
   # `https://login.example.com/realms/ops`. If empty, OpenID Connect is off.
   issuer: ""
-  # The audience (`aud`) that a bearer token must have. If empty, the provider's tokens are no credential.
+  # The audience (`aud`) that a bearer token must have. If empty, the provider's tokens aren't accepted as
+  # bearer tokens.
   audience: ""
   # The client that people sign in to the web UI with. Its redirect URI is `alerting.external_url`, followed by
   # `/sign-in/callback`. If empty, nobody can sign in.
@@ -126,20 +128,22 @@ oidc:
   # The audiences that an ID token may have besides `oidc.client_id` and `oidc.audience`, separated by spaces. Zitadel adds
   # the ids of the project and of its other applications.
   trusted_audiences: ""
-  # The scopes that a sign-in asks for, separated by spaces. Some providers name groups only with the scope `groups`.
+  # The scopes that a sign-in asks for, separated by spaces. Some providers report a person's groups only if the
+  # scope `groups` is requested.
   scopes: openid profile email
   # How long a person stays signed in.
   session_lifetime: 1w
   # The claim that holds a person's groups. Dots select nested fields.
   groups_claim: groups
-  # The roles of the members of groups, such as `operators=admin@*` or `team-a=rules@team-a`. If there are any, people
-  # who sign in get no roles from `oidc.roles_claim`. Give a list, or separate the values by commas.
+  # The roles that the members of each group get, such as `operators=admin@*` or `team-a=rules@team-a`. If this
+  # list isn't empty, people who sign in get no roles from `oidc.roles_claim`. Give a list, or separate the
+  # values by commas.
   group_roles: ""
   # The claim that holds roles, such as `read@team-a` or just `read`. Dots select nested fields:
   # `realm_access.roles`.
   roles_claim: roles
-  # The claim that holds the tenants for roles that name none; `*` means all. If empty, such roles
-  # apply to the tenant `default`.
+  # The claim that lists the tenants to which roles without a tenant apply; `*` means all tenants. If empty,
+  # such roles apply to the tenant `default`.
   tenants_claim: ""
   # A file with the keys of Prometheus's `http_config`, for connections to the provider. If empty, the
   # system's certificate authorities are trusted.
@@ -152,9 +156,9 @@ oidc:
 # required.
 dev_token_sha256: ""
 
-# Without certificates, allows listening on addresses other than loopback. With certificates, also
-# accepts unencrypted connections, so that nodes and clients can switch to TLS one by one. No request
-# needs a credential then, unless the node has `oidc.issuer` or `credentials_dir`.
+# Without certificates, allows listening on addresses other than loopback. With certificates, also accepts
+# unencrypted connections, so that nodes and clients can switch to TLS one by one. With this setting, no
+# request needs a credential, unless the node has `oidc.issuer` or `credentials_dir`.
 insecure: false
 
 # Allows deleting series, spans and log lines, over HTTP and over gRPC.
@@ -183,26 +187,26 @@ http_header_timeout: 1m
 # Maximum size of a request's line and headers, which also bounds the length of a URL.
 http_max_header_bytes: 1MiB
 
-# A regular expression that must match the whole origin of a web page for it to read responses
-# (CORS), like Prometheus's `--web.cors.origin`.
+# A regular expression for the origins of web pages that may read responses (CORS), like Prometheus's
+# `--web.cors.origin`. It must match the whole origin.
 http_cors_origin: .*
 
-# A regular expression that must match the whole origin of a web page for it to send any signal by
-# OTLP, and spans in Zipkin's format. It opens no other route, and the page needs the same credentials as
-# any sender. If empty, no page of another site may send anything.
+# A regular expression for the origins of web pages that may send any signal by OTLP, and spans in Zipkin's
+# format. It must match the whole origin. It gives access to no other route, and the page needs the same
+# credentials as any sender. If empty, no page of another site may send anything.
 http_write_origin: ""
 
-# A path, such as `/quorate`, below which every route is served as well, for a proxy that doesn't
-# strip it. Unlike with Prometheus's `--web.route-prefix`, the routes without the prefix stay. If
-# empty, the path of `alerting.external_url` is used, for all routes but the admin API. `/` means
-# no prefix.
+# A path prefix, such as `/quorate`, under which every route is also served, for a proxy that doesn't strip
+# the prefix. Unlike with Prometheus's `--web.route-prefix`, the routes remain available without the prefix.
+# If empty, the path of `alerting.external_url` is the prefix of all routes except the admin API. `/` means no
+# prefix.
 http_route_prefix: ""
 
 # Timeouts of the Raft consensus protocol.
 raft:
-  # How often a node sends heartbeats after one was not answered within this time. While all do, it sends
-  # one to each peer at up to four times this interval: by default, every 250ms. A response counts if it
-  # comes within `raft.election_timeout_max`.
+  # How often a node sends heartbeats after a heartbeat got no response within this time. As long as all
+  # heartbeats get responses, the node sends them at up to four times this interval: by default, every 250ms. A
+  # response counts if it arrives within `raft.election_timeout_max`.
   heartbeat_interval: 75ms
   # The lower bound of the random time after which a follower that hears nothing from its leader
   # starts an election.
@@ -210,18 +214,18 @@ raft:
   # The upper bound of the random time after which a follower that hears nothing from its leader
   # starts an election.
   election_timeout_max: 375ms
-  # How long a shard may lack a majority before writes and linearizable reads get 503 at once instead
-  # of waiting. For shards that this node doesn't lead, the time of two elections is added.
-  # While most of the shard's nodes respond, requests wait up to 6 s for a relay.
+  # How long a shard may lack a majority before writes and linearizable reads get 503 at once instead of
+  # waiting. For shards that this node doesn't lead, the time of two elections is added. As long as most of the
+  # shard's nodes respond, requests wait up to 6 s for a third node to relay a broken link.
   quorum_timeout: 1s
-  # How much later a spare, a follower that the majority doesn't need, may get log entries. The delay
-  # saves CPU. A spare gets them at once if a read waits for them or a commit takes a sixth of this
-  # time. 0s means no delay.
+  # How much later a spare may get log entries. A spare is a follower that isn't needed for the majority. The
+  # delay saves CPU. A spare gets the entries at once if a read waits for them, or if a commit takes a sixth of
+  # this time. 0s means no delay.
   spare_lag: 120ms
-  # If a write or sync of the log takes longer, the disk counts as stalled. The node then hands over
+  # If a write or sync of the log takes longer than this, the disk counts as stalled. The node then hands over
   # leadership and refuses writes until the disk has worked normally for the same time.
   disk_stall_timeout: 5s
-  # If a write or sync of the log takes longer, the process exits so that it can be restarted.
+  # If a write or sync of the log takes longer than this, the process exits so that it can be restarted.
   disk_stall_abort: 2m
 
 # The write path: how samples are received, batched and forwarded.
@@ -246,10 +250,10 @@ write:
   # together at this interval, because a round of replication costs about the same for many samples as
   # for few. A batch of 1 KiB or more waits at most a fifth of this time.
   linger: 10ms
-  # How much longer a write may wait for others if that doesn't hold up its sender, which saves CPU at
-  # low rates. A request waits at most a fifth of the time for which its connection was idle before it.
-  # The node's own metrics and pushed groups wait up to five times this long, and scrapes up to 1s.
-  # 0s turns all of these waits off. At most 100ms.
+  # How much longer a write may wait to be batched with other writes, if the wait doesn't slow down its sender.
+  # This saves CPU at low rates. A request waits at most a fifth of the time for which its connection was idle
+  # before the request. The node's own metrics and pushed groups wait up to five times this value, and scrapes
+  # up to 1s. 0s turns all of these waits off. The maximum is 100ms.
   idle_linger: 50ms
   # Maximum number of series whose ids this node caches, at 34 bytes each. Keep it above twice the
   # number of series that the node receives, or samples cost more CPU. 0 means as many as fit into a
@@ -314,10 +318,10 @@ sockets:
   syslog_listen: ""
   # The address for syslog over TLS, with the certificate of the HTTP port. The usual port is 6514.
   syslog_tls_listen: ""
-  # Requires a certificate of the cluster that may write to `sockets.tenant` from each sender of syslog
-  # over TLS. That port then uses `certificates_dir`, even if `web_config_file` is set.
+  # Requires each sender of syslog over TLS to present a certificate of the cluster that permits writing to
+  # `sockets.tenant`. That port then uses `certificates_dir`, even if `web_config_file` is set.
   syslog_client_certificates: false
-  # The time zone of syslog messages whose times name none, such as Europe/Berlin.
+  # The time zone for syslog timestamps that don't specify one, such as Europe/Berlin.
   syslog_time_zone: UTC
   # Labels that every line of syslog gets, such as job=syslog. Give a list, or separate the values by commas.
   syslog_labels: ""
@@ -368,8 +372,8 @@ kafka:
   start: earliest
   # Raise this number to discard the stored offsets and start again at `kafka.start`.
   generation: 0
-  # How often offsets are stored. When another node takes over a partition, it reads the messages
-  # since then again.
+  # How often offsets are stored. When another node takes over a partition, it rereads the messages after the
+  # last stored offset.
   commit_interval: 5s
   # Maximum number of partitions that this node consumes, each over its own connection. Further
   # partitions wait.
@@ -398,8 +402,9 @@ operator:
   # The namespaces whose objects are used, as `NAMESPACE=TENANT`. `*=TENANT` stands for all others. If
   # empty, no objects are read. Give a list, or separate the values by commas.
   namespaces: ""
-  # The namespaces whose monitors may select targets of other tenants' namespaces, and name files: those
-  # of the service account and those in `scrape.folders`. A monitor can send these files anywhere.
+  # The namespaces whose monitors are trusted. Such a monitor may select targets in other tenants' namespaces,
+  # and may refer to the files of the service account and to the files in `scrape.folders`. A monitor can send
+  # these files anywhere.
   trusted_namespaces: ""
   # Watches only these namespaces, so that Roles in them suffice. If empty, the whole Kubernetes cluster
   # is watched.
@@ -409,8 +414,9 @@ operator:
   # A label selector for ConfigMaps, such as `grafana_dashboard=1`. Their entries `*.json` become dashboards.
   # If empty, no ConfigMap is listed.
   dashboard_selector: ""
-  # The namespaces whose AlertmanagerConfigs match all alerts of their tenant, or `*` for all namespaces. Others
-  # match only the alerts whose label `namespace` is their own.
+  # The namespaces whose AlertmanagerConfigs match all alerts of their tenant, or `*` for all namespaces. An
+  # AlertmanagerConfig in any other namespace matches only the alerts whose label `namespace` names that
+  # namespace.
   global_route_namespaces: ""
   # A YAML file with ServiceMonitors, PodMonitors, Probes and ScrapeConfigs, which is read at the start. They
   # need no CustomResourceDefinition, belong to the tenant `default`, and are trusted.
@@ -421,14 +427,14 @@ operator:
   write_status: false
   # The scrape interval of endpoints that have none.
   scrape_interval: 30s
-  # The scrape timeout of endpoints that have none. It is cut to their interval.
+  # The scrape timeout of endpoints that have none. It is reduced to an endpoint's interval if that is shorter.
   scrape_timeout: 10s
   # Whether ServiceMonitors without `serviceDiscoveryRole` use EndpointSlices instead of Endpoints.
   endpoint_slices: false
-  # The Service, as `NAMESPACE/NAME`, under which ServiceMonitors find the kubelets. It is derived from the
-  # Nodes, and takes the place of the one that the operator writes. If empty, there is none.
+  # The Service, as `NAMESPACE/NAME`, under which ServiceMonitors find the kubelets. Quorate derives it from the
+  # Nodes, in place of the Service that the Prometheus operator would create. If empty, no Service is derived.
   kubelet_service: kube-system/kubelet
-  # How often the Secrets and ConfigMaps that monitors name are read again.
+  # How often the Secrets and ConfigMaps that monitors refer to are read again.
   secret_refresh_interval: 30s
   # Maximum number of endpoints in all monitors of a tenant. Beyond it, the newest monitors are refused.
   max_jobs_per_tenant: 5000
@@ -444,14 +450,14 @@ read:
   # How a node chooses among the replicas that may serve a read. If every node holds every shard, as
   # with three nodes, `local_first` avoids sending samples over the network.
   balance: local_first
-  # Sends a read to a second replica too if one on another node takes longer than 95 % of recent reads. At
-  # most 5 % of the reads are sent twice.
+  # Also sends a read to a second replica if the first replica is on another node and takes longer than 95 % of
+  # recent reads. At most 5 % of the reads are sent twice.
   hedge: true
-  # Evaluates rates, aggregations and similar parts of a query on the nodes that hold the series, so
-  # that results are sent instead of samples. It matters only if not every node holds every shard, and
+  # Evaluates rates, aggregations and similar parts of a query on the nodes that hold the series, so that
+  # results are sent instead of samples. It matters only if some node lacks a replica of some shard, and it
   # doesn't change results.
   push_down: true
-  # Maximum size of the body of a query or of a remote read request, as it is sent.
+  # Maximum size of the body of a query or of a remote read request, before decompression.
   max_request_bytes: 10MiB
   # Maximum memory for the bodies and long URLs of read requests that are not answered yet. Beyond it,
   # clients get 503. The last eighth is kept for requests of at most 16 KiB.
@@ -463,13 +469,13 @@ read:
   # Maximum memory for one query. 0 means a third of `memory.budget_bytes`. All queries except the
   # largest share a sixth of that budget, and wait for memory within their timeout.
   max_memory_bytes_per_query: 0
-  # Maximum number of queries that are evaluated at once. Further queries wait, within their timeout, and a
-  # free slot goes to the tenant with the fewest running queries. An eighth of the slots, rounded down, is kept
-  # for tenants that run none.
+  # Maximum number of queries that are evaluated at once. Further queries wait, within their timeout, and a free
+  # slot goes to the tenant with the fewest running queries. An eighth of the slots, rounded down, is reserved
+  # for tenants that have no running query.
   max_concurrent: 20
-  # Maximum number of queries of a tenant that wait for a slot, and likewise of its reads of traces. Further
-  # ones get 503 at once. 0 means a quarter of the HTTP connections that the node may have, so that one tenant
-  # can't occupy them all.
+  # Maximum number of queries of a tenant that wait for a slot. The same limit applies to the tenant's reads of
+  # traces. Further requests get 503 at once. 0 means a quarter of the HTTP connections that the node may have,
+  # so that one tenant can't occupy them all.
   max_waiting_per_tenant: 0
   # Maximum number of threads that evaluate one query. All running queries together use no more
   # threads than there are cores.
@@ -495,7 +501,7 @@ limits:
   # How long samples are kept. A tenant's own retention can only be shorter than that of the cluster.
   retention: 15d
   # How long samples stay on the nodes' disks. Backups move older days to the archive in `store.url`, which then has
-  # their only copy. It is at least a day. With 0, nothing is moved.
+  # their only copy. The minimum is a day. With 0, nothing is moved.
   local_retention: 0s
   # How far in the future the timestamp of a sample may be.
   max_ahead: 10m
@@ -503,8 +509,8 @@ limits:
   max_series_per_shard: 2000000
   # Maximum number of exemplars that a shard keeps for a tenant. New ones replace the oldest. 0 keeps none.
   max_exemplars_per_shard: 10000
-  # Maximum number of metric families of a tenant whose type, help and unit a shard keeps. The metadata of
-  # further families is dropped.
+  # Maximum number of metric families for which a shard keeps the type, help and unit, for each tenant. The metadata
+  # of further families is dropped.
   max_metadata_per_shard: 20000
   # Maximum number of active series of a tenant in the whole cluster. 0 means no limit. A series stays active
   # for 2 h 20 min to 4 h 40 min after its newest sample.
@@ -518,8 +524,8 @@ limits:
   max_label_name_bytes: 1024
   # Maximum length of a label value, in bytes.
   max_label_value_bytes: 4096
-  # Maximum number of queries of a tenant that one node runs at once, and likewise of its reads of traces. Further
-  # ones wait, within their timeout. Rules don't count. 0 means no limit.
+  # Maximum number of queries of a tenant that one node runs at once. The same limit applies to the tenant's reads
+  # of traces. Further requests wait, within their timeout. Rules don't count. 0 means no limit.
   max_concurrent_queries: 0
   # The longest time range that a query, a read of samples or a search of traces may cover, including the ranges of
   # a query's selectors and subqueries. A longer one is refused. Rules are exempt. 0 means no limit.
@@ -532,12 +538,12 @@ limits:
   # Maximum number of spans per second that one node accepts from a tenant. Beyond it, senders get 503 with the
   # time to wait. A burst may be ten times as large. 0 means no limit.
   max_spans_per_second: 0
-  # Maximum number of attributes of a span, a resource, an event or a link, and of the events and links of a span.
-  # Further ones are dropped and counted in the span.
+  # Maximum number of attributes of a span, a resource, an event or a link. It also limits the number of events and
+  # of links in a span. Further ones are dropped, and the span records how many.
   max_span_attributes: 128
   # Maximum length of a name or value in a span, in bytes. A longer one is truncated and marked.
   max_span_attribute_bytes: 2048
-  # Maximum number of operations and edges of the service graph for which a span group computes a tenant's metrics.
+  # Maximum number of a tenant's operations and service graph edges for which one span group computes metrics.
   # Further ones are counted as `other`. With 0, no metrics are computed from spans.
   max_span_operations: 2000
   # How long log lines are kept after they have arrived.
@@ -545,8 +551,9 @@ limits:
   # How long log lines stay on the nodes' disks after they have arrived. Backups move older ones to the archive in
   # `store.url`, which then has their only copy. With 0, nothing is moved.
   line_local_retention: 0s
-  # Maximum bytes per second, in the texts and structured metadata of lines, that one node accepts from a tenant.
-  # Beyond it, senders get 503 with the time to wait. A burst may be ten times as large. 0 means no limit.
+  # Maximum number of bytes of log lines per second that one node accepts from a tenant, counting texts and
+  # structured metadata. Beyond it, senders get 503 with the time to wait. A burst may be ten times as large. 0
+  # means no limit.
   max_line_bytes_per_second: 0
   # Maximum length of the text of a line, in bytes. A longer one is truncated and marked.
   max_line_bytes: 262144
@@ -557,7 +564,8 @@ limits:
 flush:
   # The longest time between two flushes of a shard.
   interval: 15m
-  # The size of a shard's log at which the shard is flushed before the interval is over. It is at most a sixteenth of the disk space above the reserve.
+  # The size of a shard's log at which the shard is flushed before the interval is over. The size in effect is
+  # at most a sixteenth of the disk space above the reserve.
   log_bytes: 256MiB
   # Maximum number of stored bytes that compaction reads per second.
   compaction_rate: 8MiB
@@ -570,15 +578,15 @@ store:
   # A store from which archived data is read, and to which nothing is written. It is for a node without
   # `url`, such as one that reads a copy of a data directory.
   read_only_url: ""
-  # A file with the key that encrypts the backups: a line of at least 32 random characters, as
-  # `openssl rand -base64 32` prints it. Without this key, no backup can be restored. To change the
-  # key, put the new one in a line above it.
+  # A file with the key that encrypts the backups: a line of at least 32 random characters, as `openssl rand
+  # -base64 32` prints it. Without this key, no backup can be restored. To change the key, put the new key in a
+  # line above the old one.
   key_file: ""
   # With false, a store needs no `key_file`. Whoever can read the store can then read all samples,
   # and the passwords of receivers and scrape jobs.
   encrypt: true
-  # The URL of the bucket's server, such as `https://minio.example.com:9000`. If empty, it is that of
-  # Amazon, Google or Microsoft.
+  # The URL of the bucket's server, such as `https://minio.example.com:9000`. If empty, the standard endpoint of
+  # Amazon, Google or Microsoft is used.
   endpoint: ""
   # The region of an S3 bucket. If empty, it is `AWS_REGION`, or else `us-east-1`.
   region: ""
@@ -593,20 +601,21 @@ store:
   http_config_file: ""
   # The rate at which this node reads its data for a backup. With 0, there is no limit.
   bytes_per_second: 128MiB
-  # The disk space in `data_dir` for what queries have read from the archive. With 0, it is a twentieth of the
-  # disk, and at most 16 GiB. The cache is empty after a start, and shrinks when the disk fills.
+  # The disk space in `data_dir` for caching data that queries have read from the archive. With 0, it is a
+  # twentieth of the disk, and at most 16 GiB. The cache is empty after a start, and shrinks when the disk
+  # fills.
   cache_bytes: 0
 
 # How often backups are made, and which are kept. Give all nodes the same values.
 backup:
-  # The time between two backups. With 0, they are made only on request and before deletions.
+  # The time between two backups. With 0, backups are made only on request and before deletions.
   interval: 1h
-  # The last backup of each hour is kept, for this many hours that have one.
+  # The number of hours for which the last backup of the hour is kept. Hours without a backup don't count.
   keep_hourly: 48
-  # The last backup of each day is kept, for this many days that have one. Backups that were made on
-  # request or before a deletion are kept for this many days too.
+  # The number of days for which the last backup of the day is kept. Days without a backup don't count. Backups
+  # that were made on request or before a deletion are kept for this many days too.
   keep_daily: 14
-  # The last backup of each week is kept, for this many weeks that have one.
+  # The number of weeks for which the last backup of the week is kept. Weeks without a backup don't count.
   keep_weekly: 8
 
 # How spans are stored and read. Give all nodes the same values.
@@ -618,8 +627,8 @@ traces:
   # retention ends. With 0, spans and lines share a quarter of the disk; set it if the nodes have disks of
   # different sizes.
   max_disk_bytes: 0
-  # The most reads of spans that this node runs at once. A tenant gets half of them, and a
-  # search needs one for each group.
+  # Maximum number of reads of spans that this node runs at once. One tenant may use half of them. A search
+  # needs one read for each span group.
   max_concurrent_reads: 6
   # The time between two samples of the metrics that are computed from spans.
   metrics_interval: 15s
@@ -635,11 +644,11 @@ logs:
   # The disk space that lines may take on a node. Beyond it, the oldest lines of the largest tenants are deleted before their
   # retention ends. With 0, lines and spans share a quarter of the disk.
   max_disk_bytes: 0
-  # The most reads of lines that this node runs at once. A tenant gets half of them, and a
-  # query needs one for each group.
+  # Maximum number of reads of lines that this node runs at once. One tenant may use half of them. A query needs
+  # one read for each line group.
   max_concurrent_reads: 6
-  # Whether this node also stores what it logs, as `{service_name="quorate"}` of the tenant `default`.
-  # `quorate dev` turns this on.
+  # Whether this node also stores its own log output, as the stream `{service_name="quorate"}` of the tenant
+  # `default`. `quorate dev` turns this on.
   store_own: false
 
 # Rules, alerts and notifications.
@@ -658,8 +667,8 @@ alerting:
   # How far in the past PromQL rule groups without their own `query_offset` are evaluated, so that late
   # samples still count.
   query_offset: 0s
-  # How far in the past LogQL rule groups without their own `query_offset` are evaluated, so that the
-  # lines which shippers still hold in their batches count.
+  # How far in the past LogQL rule groups without their own `query_offset` are evaluated, so that lines which
+  # log shippers are still batching arrive in time to be counted.
   logql_query_offset: 10s
   # Maximum number of rules of a tenant.
   max_rules: 10000
@@ -711,9 +720,11 @@ scrape:
 
 # The memory budget of this node.
 memory:
-  # The resident memory above which this node has no room for writes, until it uses a tenth less. They get 503
-  # if most replicas of a shard have none. 0 means half of the machine's memory or of the cgroup's limit. RocksDB's caches and buffers take up
-  # to a quarter of it, and it limits the rules, alerts, silences and dashboards of all tenants. The memory of queries is additional: see `read.max_memory_bytes_per_query`.
+  # The resident memory above which this node has no room for writes. It has room again when it uses a tenth
+  # less. Writes to a shard get 503 if most of its replicas have no room. 0 means half of the machine's memory
+  # or of the cgroup's limit. RocksDB's caches and buffers take up to a quarter of the budget. The budget also
+  # limits the rules, alerts, silences and dashboards of all tenants. The memory of queries is additional: see
+  # `read.max_memory_bytes_per_query`.
   budget_bytes: 0
 
 # How often this node stores its own metrics as series of the tenant `default`, with the label
@@ -725,13 +736,13 @@ own_metrics_interval: 15s
 # off if your network keeps two nodes apart on purpose. Give all nodes the same value.
 peer_relay: true
 
-# The free disk space below which this node has no room for writes. They are refused if most replicas of a
-# shard have none. Queries and deletions go on, and compactions use the reserve.
+# The free disk space below which this node has no room for writes. Writes to a shard are refused if most of
+# its replicas have no room. Queries and deletions continue, and compactions may use the reserve.
 disk_reserve_bytes: 1GiB
 
-# How long all nodes must have run a new version before they write its formats. Until then you can
-# downgrade. `quorate cluster finalize` finalizes an upgrade at once. With 0, only that command
-# does.
+# How long all nodes must have run a new version before the upgrade is finalized and they write the new
+# formats. Until then you can downgrade. `quorate cluster finalize` finalizes an upgrade at once. With 0, an
+# upgrade is finalized only by that command.
 finalize_after: 1d
 
 # The time limit of a graceful shutdown. Unfinished work is left to the next start; no acknowledged

@@ -1385,27 +1385,33 @@ paths:
         content:
           application/json:
             schema:
-              description: Clients written in Go send 0 or `null` for what they leave out.
+              description: >-
+                An annotation as a client posts it. Clients written in Go send 0 or `null` for
+                the fields that they don't set.
               properties:
                 dashboardId:
-                  description: Refused without `dashboardUID`, because dashboards have no numbers here.
+                  description: >-
+                    This field is refused unless `dashboardUID` is also given, because Quorate's
+                    dashboards have no numeric ids.
                   type: integer
                 dashboardUID:
-                  description: The dashboard that shows it. Without one, dashboards find it by its tags.
+                  description: >-
+                    The dashboard that shows the annotation. Without this field, dashboards find
+                    the annotation by its tags.
                   type: string
                 panelId:
-                  description: The only panel of that dashboard that shows it.
+                  description: The only panel of that dashboard that shows the annotation.
                   type: integer
                 tags:
-                  description: At most 20.
+                  description: The tags, at most 20.
                   items:
                     type: string
                   type: array
                 text:
-                  description: What happened, in at most 64 KiB. A new annotation needs it.
+                  description: What happened, in at most 64 KiB. It is required for a new annotation.
                   type: string
                 time:
-                  description: "In milliseconds since 1970. Default: now."
+                  description: "The time in milliseconds since 1970. Default: now."
                   type: integer
                 timeEnd:
                   description: The end of a time range.
@@ -1449,7 +1455,7 @@ paths:
             schema:
               properties:
                 data:
-                  description: The rest of it.
+                  description: The rest of the text.
                   type: string
                 tags:
                   anyOf:
@@ -1457,12 +1463,12 @@ paths:
                       type: string
                     type: array
                   - type: string
-                  description: A list, or words between spaces.
+                  description: Tags, as a list or as one string of words that are separated by spaces.
                 what:
                   description: The first line of the text.
                   type: string
                 when:
-                  description: "In seconds since 1970. Default: now."
+                  description: "The time in seconds since 1970. Default: now."
                   type: integer
               required:
               - what
@@ -1583,27 +1589,33 @@ paths:
         content:
           application/json:
             schema:
-              description: Clients written in Go send 0 or `null` for what they leave out.
+              description: >-
+                An annotation as a client posts it. Clients written in Go send 0 or `null` for
+                the fields that they don't set.
               properties:
                 dashboardId:
-                  description: Refused without `dashboardUID`, because dashboards have no numbers here.
+                  description: >-
+                    This field is refused unless `dashboardUID` is also given, because Quorate's
+                    dashboards have no numeric ids.
                   type: integer
                 dashboardUID:
-                  description: The dashboard that shows it. Without one, dashboards find it by its tags.
+                  description: >-
+                    The dashboard that shows the annotation. Without this field, dashboards find
+                    the annotation by its tags.
                   type: string
                 panelId:
-                  description: The only panel of that dashboard that shows it.
+                  description: The only panel of that dashboard that shows the annotation.
                   type: integer
                 tags:
-                  description: At most 20.
+                  description: The tags, at most 20.
                   items:
                     type: string
                   type: array
                 text:
-                  description: What happened, in at most 64 KiB. A new annotation needs it.
+                  description: What happened, in at most 64 KiB. It is required for a new annotation.
                   type: string
                 time:
-                  description: "In milliseconds since 1970. Default: now."
+                  description: "The time in milliseconds since 1970. Default: now."
                   type: integer
                 timeEnd:
                   description: The end of a time range.
@@ -1656,27 +1668,33 @@ paths:
         content:
           application/json:
             schema:
-              description: Clients written in Go send 0 or `null` for what they leave out.
+              description: >-
+                An annotation as a client posts it. Clients written in Go send 0 or `null` for
+                the fields that they don't set.
               properties:
                 dashboardId:
-                  description: Refused without `dashboardUID`, because dashboards have no numbers here.
+                  description: >-
+                    This field is refused unless `dashboardUID` is also given, because Quorate's
+                    dashboards have no numeric ids.
                   type: integer
                 dashboardUID:
-                  description: The dashboard that shows it. Without one, dashboards find it by its tags.
+                  description: >-
+                    The dashboard that shows the annotation. Without this field, dashboards find
+                    the annotation by its tags.
                   type: string
                 panelId:
-                  description: The only panel of that dashboard that shows it.
+                  description: The only panel of that dashboard that shows the annotation.
                   type: integer
                 tags:
-                  description: At most 20.
+                  description: The tags, at most 20.
                   items:
                     type: string
                   type: array
                 text:
-                  description: What happened, in at most 64 KiB. A new annotation needs it.
+                  description: What happened, in at most 64 KiB. It is required for a new annotation.
                   type: string
                 time:
-                  description: "In milliseconds since 1970. Default: now."
+                  description: "The time in milliseconds since 1970. Default: now."
                   type: integer
                 timeEnd:
                   description: The end of a time range.
@@ -24273,7 +24291,7 @@ components:
     Acknowledged:
       properties:
         changed:
-          description: Those of them that it has changed.
+          description: The number of selected alerts that the request has changed.
           type: integer
         matched:
           description: The alerts that the request selects.
@@ -24307,15 +24325,15 @@ components:
       - id
       type: object
     Advice:
-      description: One line of advice.
+      description: One piece of advice.
       properties:
         action:
           description: >-
-            The command or the snippet that does it. Lines that begin with `#` say where it
-            goes.
+            The command or the configuration snippet that carries out the advice. Lines
+            that begin with `#` say where the snippet belongs.
           type: string
         amount:
-          description: The number in `saving`, in the unit of its kind.
+          description: The number in `saving`. Its unit depends on `kind`.
           type: integer
         evidence:
           description: What was measured.
@@ -24324,10 +24342,10 @@ components:
           $ref: "#/components/schemas/AdviceKind"
           description: What was found.
         saving:
-          description: What following it saves.
+          description: What is saved if the advice is followed.
           type: string
         subject:
-          description: "What it is about: a metric, a label, a job, a shard or an alert."
+          description: "What the advice is about: a metric, a label, a job, a shard or an alert."
           type: string
       required:
       - kind
@@ -24338,34 +24356,38 @@ components:
       - action
       type: object
     AdviceKind:
-      description: The kinds of advice, in the order of a report, with the unit of `amount`.
+      description: >-
+        The kinds of advice, in the order in which a report lists them. Each has its
+        own unit of `amount`.
       oneOf:
       - const: unusedMetric
-        description: Nothing reads a metric. Series.
+        description: Nothing reads a metric. The amount is a number of series.
         type: string
       - const: costlyLabel
-        description: A label multiplies the series of a metric. Series.
+        description: A label multiplies the series of a metric. The amount is a number of series.
         type: string
       - const: churn
-        description: The series of a metric keep being replaced. Series a day.
+        description: The series of a metric keep being replaced. The amount is in series per day.
         type: string
       - const: hotShard
-        description: A shard has far more series than the others. Series.
+        description: A shard has far more series than the others. The amount is a number of series.
         type: string
       - const: scrapeInterval
-        description: A job could be scraped half as often. Samples a day.
+        description: A job could be scraped half as often. The amount is in samples per day.
         type: string
       - const: alwaysFiring
-        description: An alert never stops firing. Alerts.
+        description: An alert never stops firing. The amount is a number of alerts.
         type: string
       - const: neverFiring
-        description: The expression of an alert holds at no step of the history. Evaluations a day.
+        description: >-
+          The expression of an alert was never true in the examined period. The amount is
+          in evaluations per day.
         type: string
     AdviceReport:
       description: The advice for a tenant.
       properties:
         advice:
-          description: By kind, the largest saving first.
+          description: The advice, ordered by kind, and within a kind with the largest saving first.
           items:
             $ref: "#/components/schemas/Advice"
           type: array
@@ -24380,8 +24402,9 @@ components:
       type: object
     AlertCounts:
       description: >-
-        Counts of firing alerts and of rules. Its size doesn't grow with their number.
-        Alerts with the severity `none` count only for failing receivers.
+        Counts of firing alerts and of rules. The size of this summary doesn't grow
+        with the number of alerts or rules. Alerts with the severity `none` are counted only
+        in the failing receivers.
       properties:
         acknowledged:
           description: Alerts that are acknowledged and not suppressed.
@@ -24410,14 +24433,14 @@ components:
           description: All rules.
           type: integer
         severities:
-          description: The highest severities.
+          description: The counts of the highest severities.
           items:
             $ref: "#/components/schemas/SeverityCount"
           type: array
         stoppage:
           description: >-
-            Why no rules are evaluated or no notifications are sent. While it is set, the
-            counts may be out of date.
+            The reason why no rules are evaluated or no notifications are sent. While there
+            is such a reason, the counts may be out of date.
           type:
           - string
           - "null"
@@ -24428,7 +24451,7 @@ components:
           description: Alerts that are neither acknowledged nor suppressed.
           type: integer
         unhandledCritical:
-          description: Those of them that are unhandled.
+          description: The critical alerts that are unhandled.
           type: integer
       required:
       - firing
@@ -24617,20 +24640,24 @@ components:
       - droppedAlertmanagers
       type: object
     Annotation:
-      description: Times are in milliseconds since 1970.
+      description: An annotation that a search has found. Times are in milliseconds since 1970.
       properties:
         created:
           type: integer
         dashboardUID:
-          description: Empty unless it belongs to one dashboard.
+          description: >-
+            The uid of the annotation's dashboard. It is empty unless the annotation
+            belongs to one dashboard.
           type: string
         id:
           type: integer
         login:
-          description: Who created it.
+          description: Who created the annotation.
           type: string
         panelId:
-          description: 0 unless it belongs to one panel.
+          description: >-
+            The id of the annotation's panel. It is 0 unless the annotation belongs to one
+            panel.
           type: integer
         tags:
           items:
@@ -24673,7 +24700,7 @@ components:
           description: The present size of the cache.
           type: integer
         cacheCapacityBytes:
-          description: The most that the cache may hold now.
+          description: The current maximum size of the cache.
           type: integer
         cacheHits:
           type: integer
@@ -24682,7 +24709,7 @@ components:
         failedRequests:
           type: integer
         lostReads:
-          description: The reads that met a missing or damaged object.
+          description: The number of reads that encountered a missing or damaged object.
           type: integer
         node:
           type: integer
@@ -24703,7 +24730,9 @@ components:
       - cacheCapacityBytes
       type: object
     ArchiveStatus:
-      description: The archive has the only copy of data that is older than its local retention.
+      description: >-
+        The status of the archive, which has the only copy of data that is older than
+        its local retention.
       properties:
         intervalMs:
           description: The time between the backups that move data to the archive; 0 if there are none.
@@ -24722,11 +24751,11 @@ components:
           type: integer
         lostItems:
           description: >-
-            The number and the size of all such items that are known, which are at most
-            1,000 at a time.
+            The number and the size of all known lost items. At most 1,000 are known at a
+            time.
           type: integer
         reads:
-          description: One for each node that has responded.
+          description: The read statistics of each node that has responded.
           items:
             $ref: "#/components/schemas/ArchiveReads"
           type: array
@@ -24750,34 +24779,42 @@ components:
       - reads
       type: object
     ArchivedSignal:
-      description: One copy of a signal's data, summed over its groups.
+      description: >-
+        The figures of one signal, summed over its groups. Replicated data is counted
+        once.
       properties:
         archivedBytes:
           type: integer
         isBehind:
-          description: Whether that is longer than two intervals between backups, and than ten minutes.
+          description: >-
+            Whether the data has been waiting for more than two intervals between backups,
+            and for more than ten minutes.
           type: boolean
         items:
-          description: An item is what a group archives at once, such as a shard's samples of one day.
+          description: >-
+            The number of archived items. An item is the unit in which a group archives
+            data, such as a shard's samples of one day.
           type: integer
         localBytes:
           description: The flushed data on the disks of the nodes.
           type: integer
         localRetentionMs:
-          description: 0 if no further data is moved to the archive.
+          description: The signal's local retention. 0 if no further data is moved to the archive.
           type: integer
         missingGroups:
-          description: The groups of which no replica has responded. The figures lack them.
+          description: >-
+            The groups of which no replica has responded. The figures don't include these
+            groups.
           items:
             type: integer
           type: array
         overdueMs:
-          description: For how long the oldest local data has been due for the archive.
+          description: How long the oldest local data has been waiting to be archived.
           type: integer
         pendingDeletions:
           description: >-
-            Deletions whose data is hidden, but stays in the store until a backup rewrites
-            it. Each counts once in each group.
+            The number of deletions whose data is hidden, but stays in the store until a
+            backup rewrites it. A deletion counts once for each group that it affects.
           type: integer
         signal:
           description: "`samples`, `spans` or `lines`."
@@ -24824,7 +24861,9 @@ components:
           - integer
           - "null"
         quietSince:
-          description: The backup of a restored cluster that is not resumed yet.
+          description: >-
+            The name of the backup that the cluster was restored from, if the cluster has
+            not been resumed yet.
           type:
           - string
           - "null"
@@ -24860,7 +24899,7 @@ components:
         group:
           type: integer
         message:
-          description: "For people: what is in the way, and what to do."
+          description: A human-readable message that says what blocks the move, and what to do.
           type: string
         node:
           description: The node whose replica has to leave, if any.
@@ -24876,7 +24915,7 @@ components:
       - message
       type: object
     BuildInfo:
-      description: The version of an API. Clients choose features by it.
+      description: The version of an API. Clients use it to decide which features to enable.
       properties:
         branch:
           type: string
@@ -24901,7 +24940,7 @@ components:
       - goVersion
       type: object
     BulkItem:
-      description: What has become of an item. `filter_path` may leave out any field.
+      description: The outcome of one item of the request. `filter_path` may leave out any field.
       properties:
         _id:
           description: The id, if one was sent.
@@ -24940,7 +24979,7 @@ components:
           description: Whether the login is that of a person who has signed in.
           type: boolean
         name:
-          description: It is null if the cluster needs no login.
+          description: The name of the login. It is null if the cluster needs no login.
           type:
           - string
           - "null"
@@ -24953,8 +24992,8 @@ components:
           type: string
         tenants:
           description: >-
-            The tenants that the login may read. For `read@*`, they are those that have
-            limits or credentials.
+            The tenants that the login may read. For `read@*`, these are the tenants that
+            have limits or credentials.
           items:
             type: string
           type: array
@@ -25008,15 +25047,18 @@ components:
     Checked:
       properties:
         draft:
-          description: "Of a notification configuration: its text without the secrets that were typed in, for a draft. It is absent if the text can't be read, because a misspelt key could have a secret."
+          description: >-
+            For a notification configuration, its text without the secrets that were typed
+            in, which can be saved as a draft. It is absent if the text can't be parsed,
+            because a secret under a misspelt key would go unnoticed.
           type: string
         errors:
-          description: The first 100. With any, the text would be refused.
+          description: The first 100 errors. If there is any error, the text would be refused.
           items:
             $ref: "#/components/schemas/Diagnostic"
           type: array
         warnings:
-          description: The first 100.
+          description: The first 100 warnings.
           items:
             $ref: "#/components/schemas/Diagnostic"
           type: array
@@ -25070,7 +25112,7 @@ components:
         highestFormatLevel:
           type: integer
         isChanging:
-          description: Whether a replica moves, or a node is in maintenance or not active.
+          description: Whether a replica is being moved, or a node is in maintenance or not active.
           type: boolean
         node:
           description: The node that responds.
@@ -25107,19 +25149,19 @@ components:
           description: Whether no problem is more severe than INFO.
           type: boolean
         links:
-          description: All links between running nodes that are down or slow.
+          description: All links that are down or slow although both of their nodes are running.
           items:
             $ref: "#/components/schemas/ImpairedLink"
           type: array
         problems:
           description: >-
-            The most severe first. After 20 of a kind and severity, one more entry counts
-            the others.
+            The problems, the most severe first. At most 20 problems of the same kind and
+            severity are listed, and one further entry counts the rest.
           items:
             $ref: "#/components/schemas/Problem"
           type: array
         summary:
-          description: "For people: the state in a few sentences."
+          description: A human-readable summary of the state, in a few sentences.
           type: string
       required:
       - healthy
@@ -25193,7 +25235,7 @@ components:
           description: The number of its panels, without rows.
           type: integer
         problems:
-          description: The other panels.
+          description: The panels that the web UI doesn't show.
           items:
             $ref: "#/components/schemas/PanelProblem"
           type: array
@@ -25220,7 +25262,7 @@ components:
       - warnings
       type: object
     Delivery:
-      description: How far the notification of an alert to one integration is.
+      description: The progress of an alert's notification to one integration.
       properties:
         detail:
           type: string
@@ -25254,10 +25296,12 @@ components:
       properties:
         answer:
           default: ""
-          description: The best pattern of lines and the best series, in a sentence each.
+          description: >-
+            One sentence about the best-matching pattern of log lines, and one about the
+            best-matching series.
           type: string
         changes:
-          description: The best match first.
+          description: The series that changed, with the best match first.
           items:
             $ref: "#/components/schemas/SeriesChange"
           type: array
@@ -25267,13 +25311,13 @@ components:
         doubts:
           default: []
           description: >-
-            Why the changes may not explain the time that was asked for. The diagnosis is
-            unsure if there is any.
+            The reasons why the changes may not explain what happened at the requested
+            time. The diagnosis is unsure if there is any such reason.
           items:
             $ref: "#/components/schemas/Doubt"
           type: array
         end:
-          description: Its end.
+          description: The end of the compared range.
           type: number
         logs:
           $ref: "#/components/schemas/LogChanges"
@@ -25290,13 +25334,15 @@ components:
           description: The start of the compared range.
           type: number
         step:
-          description: The distance of the compared points, in seconds.
+          description: The time between two compared points, in seconds.
           type: number
         subject:
           anyOf:
           - $ref: "#/components/schemas/SeriesChange"
           - type: "null"
-          description: The alerting series or the expression; none for a bare time.
+          description: >-
+            The change of the alerting series or of the expression. There is none if the
+            request gave only a time.
         time:
           description: When the alert became active, or the time that was asked for.
           type: number
@@ -25321,10 +25367,10 @@ components:
     Diagnostic:
       properties:
         column:
-          description: Counted from 1.
+          description: The column, counted from 1.
           type: integer
         line:
-          description: Counted from 1.
+          description: The line, counted from 1.
           type: integer
         message:
           type: string
@@ -25338,9 +25384,9 @@ components:
       properties:
         kind:
           $ref: "#/components/schemas/DoubtKind"
-          description: For programs.
+          description: The kind of the doubt, for programs.
         message:
-          description: For the user.
+          description: The explanation, for the user.
           type: string
       required:
       - kind
@@ -25359,7 +25405,9 @@ components:
         description: There are too few samples from before the change.
         type: string
       - const: no_clear_match
-        description: No series stands out from what chance gives among as many series.
+        description: >-
+          No series matches better than would be expected by chance, given the number of
+          compared series.
         type: string
     DroppedTarget:
       properties:
@@ -25410,7 +25458,7 @@ components:
       - at
       type: object
     EventKind:
-      description: What has happened.
+      description: The kind of an event.
       enum:
       - fired
       - resolved
@@ -25427,15 +25475,15 @@ components:
         metric:
           additionalProperties:
             type: string
-          description: Its labels.
+          description: The labels of the series.
           type: object
         score:
-          description: What `anomaly_score` returns, if anything.
+          description: The series' `anomaly_score`, if it has one.
           type:
           - number
           - "null"
         sentence:
-          description: Why, in a sentence.
+          description: A sentence that explains the score.
           type: string
       required:
       - metric
@@ -25446,7 +25494,7 @@ components:
       description: The series of an expression, the most unusual first.
       properties:
         series:
-          description: At most as many as were asked for.
+          description: The explained series, up to the requested limit.
           items:
             $ref: "#/components/schemas/Explanation"
           type: array
@@ -25454,7 +25502,7 @@ components:
           description: How many series the expression has.
           type: integer
         warnings:
-          description: "For the user: the result may be wrong or incomplete."
+          description: Messages for the user about why the result may be wrong or incomplete.
           items:
             type: string
           type: array
@@ -25467,13 +25515,13 @@ components:
       description: An integration that fails.
       properties:
         alerts:
-          description: How many deliveries of alerts wait for it.
+          description: The number of alert deliveries that are waiting for this integration.
           type: integer
         integration:
           description: The kind of the integration, such as `slack`.
           type: string
         lastError:
-          description: The last error for one of them.
+          description: The last error of one of these deliveries.
           type: string
         receiver:
           description: The name of the receiver.
@@ -25523,7 +25571,7 @@ components:
       description: What happens to the replicas of a node that is down.
       properties:
         message:
-          description: For people. If healing is blocked, it says why.
+          description: A human-readable message. If healing is blocked, the message says why.
           type: string
         state:
           $ref: "#/components/schemas/HealingState"
@@ -25572,7 +25620,9 @@ components:
         from:
           type: integer
         relay:
-          description: The node through which `from_node` sends its requests meanwhile.
+          description: >-
+            The node through which `from_node` sends its requests while the link is
+            impaired.
           type:
           - integer
           - "null"
@@ -25581,7 +25631,7 @@ components:
           - number
           - "null"
         sinceMs:
-          description: When the link got this state, in Unix milliseconds.
+          description: When the link entered this state, in Unix milliseconds.
           type: integer
         state:
           $ref: "#/components/schemas/ImpairedLinkState"
@@ -25733,7 +25783,7 @@ components:
         name:
           type: string
         own:
-          description: Whether it was set for this tenant.
+          description: Whether the limit was set specifically for this tenant.
           type: boolean
         value:
           type: string
@@ -25750,15 +25800,17 @@ components:
           description: How many lines were compared.
           type: integer
         end:
-          description: Until when they were compared.
+          description: The end of the range in which lines were compared.
           type: number
         patterns:
-          description: The likeliest cause first.
+          description: The patterns that changed, with the likeliest cause first.
           items:
             $ref: "#/components/schemas/PatternChange"
           type: array
         start:
-          description: From when lines were compared. It may be before the start of the diagnosis.
+          description: >-
+            The start of the range in which lines were compared. It may be before the start
+            of the diagnosis.
           type: number
       required:
       - start
@@ -25776,7 +25828,9 @@ components:
           description: The `position` of the next request.
           type: string
         streams:
-          description: Their lines are in the order of their times, from the first stream to the last.
+          description: >-
+            The streams. Read from the first stream to the last, their lines are in time
+            order.
           items:
             $ref: "#/components/schemas/LokiStream"
           type: array
@@ -25799,17 +25853,19 @@ components:
     LokiDetectedField:
       properties:
         cardinality:
-          description: The number of its values in the lines that were read.
+          description: The number of the field's distinct values in the lines that were read.
           type: integer
         jsonPath:
-          description: The keys that lead to it in the newest line from which `json` extracts it.
+          description: >-
+            The path of JSON keys to the field, taken from the newest line in which `json`
+            finds the field.
           items:
             type: string
           type: array
         label:
           type: string
         parsers:
-          description: The stages that extract it. It is `null` for structured metadata.
+          description: The parser stages that extract the field. It is `null` for structured metadata.
           items:
             enum:
             - json
@@ -25820,7 +25876,7 @@ components:
           - "null"
           uniqueItems: true
         type:
-          description: The type that all its values have.
+          description: The type that all values of the field have.
           enum:
           - int
           - float
@@ -25857,7 +25913,7 @@ components:
           items:
             properties:
               cardinality:
-                description: The number of its values.
+                description: The number of the label's values.
                 type: integer
               label:
                 type: string
@@ -25895,7 +25951,7 @@ components:
         limits:
           $ref: "#/components/schemas/LokiLimits"
         pattern_ingester_enabled:
-          description: It is true, which shows the tab of patterns.
+          description: Always true, so that clients show their tab of patterns.
           type: boolean
         version:
           type: string
@@ -25906,13 +25962,13 @@ components:
       type: object
     LokiErasure:
       description: >-
-        A node that may still have bytes of deleted lines. Loki's clients read it as a
-        deletion that is not finished.
+        A node that may still have deleted lines on disk. Loki's clients interpret this
+        entry as an unfinished deletion.
       properties:
         deletions:
           description: >-
-            How many deletions its replicas have not erased yet. It is `null` if the node
-            doesn't respond.
+            The number of deletions that the node's replicas have not erased yet. It is
+            `null` if the node doesn't respond.
           type:
           - integer
           - "null"
@@ -25933,7 +25989,7 @@ components:
           description: The bytes of the texts.
           type: integer
         chunks:
-          description: It is 0, because lines are not stored in chunks of one stream.
+          description: Always 0, because Quorate doesn't store a stream's lines in chunks.
           type: integer
         entries:
           description: The number of lines.
@@ -26002,19 +26058,23 @@ components:
     LokiPattern:
       properties:
         count:
-          description: The number of its lines.
+          description: The number of the pattern's lines.
           type: integer
         example:
           description: The first KiB of the newest line.
           type: string
         level:
-          description: The `detected_level` of its lines.
+          description: The `detected_level` of the pattern's lines.
           type: string
         pattern:
-          description: The filter `|>` with this pattern matches all its lines.
+          description: >-
+            The pattern. The line filter `|>` with this pattern matches all of the
+            pattern's lines.
           type: string
         samples:
-          description: The start of each step that has lines, in Unix seconds, and their number.
+          description: >-
+            For each step that has lines, the step's start in Unix seconds and the number
+            of lines.
           items:
             maxItems: 2
             minItems: 2
@@ -26024,7 +26084,7 @@ components:
             type: array
           type: array
         services:
-          description: The first ten of their services.
+          description: The first ten services that have such lines.
           items:
             type: string
           type: array
@@ -26062,7 +26122,7 @@ components:
             bytesProcessedPerSecond:
               type: integer
             execTime:
-              description: In seconds.
+              description: The execution time, in seconds.
               type: number
             linesProcessedPerSecond:
               type: integer
@@ -26092,8 +26152,8 @@ components:
           additionalProperties:
             type: string
           description: >-
-            Without `categorize-labels`, these include structured metadata and parsed
-            labels.
+            The labels. Without `categorize-labels`, they include structured metadata and
+            parsed labels.
           type: object
         values:
           items:
@@ -26111,9 +26171,7 @@ components:
               - type: string
               - $ref: "#/components/schemas/LokiCategories"
               type: array
-            description: >-
-              The time in Unix nanoseconds, the text, and with `categorize-labels` the other
-              labels.
+            description: "A line: its time in Unix nanoseconds and its text. With `categorize-labels`, its structured metadata and parsed labels follow."
           type: array
       required:
       - stream
@@ -26160,7 +26218,7 @@ components:
       - metric
       type: object
     LokiVolumes:
-      description: The bytes of texts, with the largest series first.
+      description: The volume of each series, in bytes of line text. The largest series is first.
       properties:
         result:
           items:
@@ -26186,7 +26244,7 @@ components:
         group:
           type: integer
         name:
-          description: What messages call the item, such as `2026-03-01 of shard 3`.
+          description: The item's name in messages, such as `2026-03-01 of shard 3`.
           type: string
         problem:
           description: >-
@@ -26220,7 +26278,9 @@ components:
           description: The size of these replicas, now and after all moves.
           type: integer
         downForMs:
-          description: Absent while it is up, or if the time is unknown.
+          description: >-
+            How long the node has been down. Absent while the node is up, or if the time is
+            unknown.
           type:
           - integer
           - "null"
@@ -26234,14 +26294,18 @@ components:
         id:
           type: integer
         maintenanceUntilMs:
-          description: The end of its maintenance window in Unix milliseconds. Absent outside of one.
+          description: >-
+            The end of the node's maintenance window, in Unix milliseconds. Absent if the
+            node is not in maintenance.
           type:
           - integer
           - "null"
         plannedBytes:
           type: integer
         replicas:
-          description: Of shards and of the rules group, in any role.
+          description: >-
+            The number of the node's replicas in any role, not counting its replica of the
+            meta group.
           type: integer
         state:
           $ref: "#/components/schemas/MemberState"
@@ -26271,13 +26335,13 @@ components:
         - active
         type: string
       - const: draining
-        description: Its replicas are moving to other nodes.
+        description: The node's replicas are moving to other nodes.
         type: string
       - const: drained
-        description: It holds no data and has no vote.
+        description: The node holds no data and has no vote.
         type: string
       - const: removing
-        description: It is draining, and will then be removed.
+        description: The node is draining, and will then be removed.
         type: string
     Membership:
       properties:
@@ -26290,7 +26354,7 @@ components:
             $ref: "#/components/schemas/Placement"
           type: array
         leaderMoves:
-          description: They are planned only when no replica has to move.
+          description: Leader moves are planned only when no replica has to move.
           items:
             $ref: "#/components/schemas/LeaderMove"
           type: array
@@ -26299,7 +26363,7 @@ components:
             $ref: "#/components/schemas/Member"
           type: array
         moves:
-          description: Those under way first, then the planned ones, the most urgent first.
+          description: The moves that are under way, followed by the planned moves in order of urgency.
           items:
             $ref: "#/components/schemas/ReplicaMove"
           type: array
@@ -26312,19 +26376,21 @@ components:
             type: integer
           type: array
         scrubs:
-          description: One for each voter and learner of a shard or span group.
+          description: One entry for each voter and learner of a shard or span group.
           items:
             $ref: "#/components/schemas/ReplicaScrub"
           type: array
         settings:
           $ref: "#/components/schemas/MembershipSettings"
         underReplicated:
-          description: The groups of which fewer voters answer than they should have.
+          description: The groups that have fewer responding voters than they should.
           items:
             type: integer
           type: array
         warnings:
-          description: "For people: what an operator should change, such as settings and files in which nodes differ."
+          description: >-
+            Human-readable warnings about what an operator should change, such as settings
+            and files that differ between nodes.
           items:
             type: string
           type: array
@@ -26344,25 +26410,33 @@ components:
     MembershipSettings:
       properties:
         lineGroups:
-          description: The same for log lines.
+          description: The number of groups that store log lines. It works like `span_groups`.
           type: integer
         rebalance:
           description: Whether replicas and leaders move to even out the nodes.
           type: boolean
         replaceAfterMs:
-          description: "How long a node may be down before its replicas are rebuilt elsewhere. 0: never."
+          description: >-
+            How long a node may be down before its replicas are rebuilt elsewhere. 0 means
+            never.
           type: integer
         replicationFactor:
-          description: The voters of each shard and of the rules group, as far as there are nodes.
+          description: >-
+            The number of voters of each shard and of the rules group, provided that the
+            cluster has enough nodes.
           type: integer
         scrubIntervalMs:
-          description: "How often each replica verifies all its data. 0: never."
+          description: How often each replica verifies all its data. 0 means never.
           type: integer
         spanGroups:
-          description: "The number of groups that store spans, including those that are being added. 0: the first span decides it."
+          description: >-
+            The number of groups that store spans, including those that are being added. 0
+            means that the number is chosen when the first span arrives.
           type: integer
         transferBytesPerSecond:
-          description: "The rate at which each node sends and receives the snapshots of shards, and scrubs, all together. 0: no limit."
+          description: >-
+            The limit on each node's combined rate of sending snapshots of shards,
+            receiving them, and scrubbing. 0 means no limit.
           type: integer
       required:
       - replicationFactor
@@ -26395,15 +26469,15 @@ components:
         id:
           type: integer
         reachable:
-          description: Whether the responding node can connect to it.
+          description: Whether the responding node can connect to this node.
           type: boolean
         report:
           $ref: "#/components/schemas/NodeReport"
         silent:
-          description: "For people: why there is no report."
+          description: A message for people that says why the node's report is missing.
           type: string
         up:
-          description: Whether it is running, according to any node.
+          description: Whether this node is running, according to any node.
           type: boolean
         version:
           type: string
@@ -26440,28 +26514,28 @@ components:
       description: A node's report of its own state.
       properties:
         clockSkewMs:
-          description: How far its clock is ahead of the cluster's median, in milliseconds.
+          description: How far the node's clock is ahead of the cluster's median, in milliseconds.
           type: integer
         cpuSeconds:
-          description: Processor time that it has used, in seconds.
+          description: The processor time that the node has used, in seconds.
           type: number
         diskBytes:
           description: The size of that file system.
           type: integer
         diskReserveBytes:
-          description: Free space below which it has no room for writes.
+          description: The free space below which the node has no room for writes.
           type: integer
         freeDiskBytes:
-          description: Free space where its data is.
+          description: The free space on the file system that holds the node's data.
           type: integer
         memoryBudgetBytes:
-          description: Resident memory above which it has no room for writes.
+          description: The resident memory above which the node has no room for writes.
           type: integer
         residentBytes:
           description: Resident memory.
           type: integer
         waitsFor:
-          description: The reasons why it is not ready; empty if it is ready.
+          description: The reasons why the node is not ready; empty if it is ready.
           items:
             type: string
           type: array
@@ -26478,7 +26552,7 @@ components:
     OnCall:
       properties:
         overrides:
-          description: Those that overlap the period, by their start.
+          description: The overrides that overlap the period, ordered by their start.
           items:
             $ref: "#/components/schemas/Override"
           type: array
@@ -26518,7 +26592,7 @@ components:
           description: The receiver that has the schedule.
           type: string
         shifts:
-          description: Each begins where the one before ends. They are cut to the period.
+          description: The shifts, clipped to the period. Each begins where the previous one ends.
           items:
             $ref: "#/components/schemas/Shift"
           type: array
@@ -26550,7 +26624,9 @@ components:
           format: date-time
           type: string
         unused:
-          description: Why it has no effect, if it has none.
+          description: >-
+            The reason why the override has no effect. It is not set if the override has an
+            effect.
           type:
           - string
           - "null"
@@ -26569,7 +26645,9 @@ components:
       description: A panel that the web UI doesn't show.
       properties:
         missing:
-          description: What it needs, such as `the panel type "geomap"`.
+          description: >-
+            The unsupported features that the panel needs, such as `the panel type
+            "geomap"`.
           items:
             type: string
           type: array
@@ -26577,7 +26655,9 @@ components:
           description: A JSON pointer to the panel in the dashboard, such as `/panels/7/panels/0`.
           type: string
         title:
-          description: The panel's title. It is foreign text, and may have control characters.
+          description: >-
+            The panel's title. It is untrusted text from the file, and may have control
+            characters.
           type: string
       required:
       - path
@@ -26588,44 +26668,48 @@ components:
       description: A pattern of lines that is new, or far more frequent than before.
       properties:
         after:
-          description: The number of its lines from the onset on.
+          description: The number of the pattern's lines since the onset.
           type: integer
         before:
-          description: The number of its lines before the onset. It is 0 for a new pattern.
+          description: The number of the pattern's lines before the onset. It is 0 for a new pattern.
           type: integer
         example:
-          description: The start of the newest one.
+          description: The beginning of the newest line's text.
           type: string
         expected:
           description: >-
-            How many lines the earlier rate and the service's traffic would explain from
-            the onset on.
+            The number of lines that would be expected since the onset, given the earlier
+            rate and the service's traffic.
           type: number
         level:
-          description: Their `detected_level`.
+          description: The `detected_level` of the lines.
           type: string
         onset:
-          description: When it changed.
+          description: The time at which the pattern changed.
           type: number
         pattern:
-          description: The text of its lines, with `<_>` for what varies.
+          description: The text of the pattern's lines, with `<_>` for the parts that vary.
           type: string
         query:
-          description: LogQL that finds them.
+          description: A LogQL query that finds the lines.
           type: string
         service:
-          description: Their `service_name`.
+          description: The `service_name` of the lines.
           type: string
         similar:
-          description: The first of them.
+          description: The first few of these further patterns.
           items:
             $ref: "#/components/schemas/SimilarPattern"
           type: array
         similarCount:
-          description: How many further patterns changed with it, and are folded into this one.
+          description: >-
+            The number of further patterns that changed together with this one, and are
+            grouped under it.
           type: integer
         values:
-          description: The number of its lines in the step that ends at each point of the diagnosis.
+          description: >-
+            For each point of the diagnosis, the number of the pattern's lines in the step
+            that ends at that point.
           items:
             type: integer
           type: array
@@ -26658,8 +26742,8 @@ components:
           type: array
         kind:
           description: >-
-            What the groups of its kind are called, such as "shard" or "span group". Nodes
-            of 0.6.0 leave it empty.
+            The name of this kind of group, such as "shard" or "span group". Nodes of
+            version 0.6.0 leave it empty.
           type: string
         leaderNode:
           description: Absent if the answering node knows no leader.
@@ -26677,8 +26761,8 @@ components:
           type: array
         records:
           description: >-
-            What it stores if it is a record group, such as "spans". Nodes of 0.6.0 leave
-            it empty.
+            For a record group, the records that it stores, such as "spans". Nodes of
+            version 0.6.0 leave it empty.
           type: string
         voters:
           items:
@@ -26744,10 +26828,10 @@ components:
       description: How the existence of a series changed.
       oneOf:
       - const: appeared
-        description: It began at the onset.
+        description: The series began at the onset.
         type: string
       - const: vanished
-        description: It ended at the onset.
+        description: The series ended at the onset.
         type: string
     PreviewedAlert:
       properties:
@@ -26755,7 +26839,7 @@ components:
           format: date-time
           type: string
         endedAt:
-          description: The first evaluation without the alert.
+          description: The time of the first evaluation that no longer returned the alert.
           format: date-time
           type:
           - string
@@ -26778,7 +26862,9 @@ components:
     PreviewedRecipient:
       properties:
         count:
-          description: The notifications with firing alerts, or without an integration the alerts.
+          description: >-
+            The number of notifications with firing alerts. If the receiver has no
+            integration, it is the number of alerts.
           type: integer
         first:
           format: date-time
@@ -26816,7 +26902,7 @@ components:
         command:
           type: string
         detail:
-          description: Each of these may be empty. `advice` introduces `command`.
+          description: "`detail`, `advice` and `command` may each be empty. `advice` is the text to show before `command`."
           type: string
         kind:
           $ref: "#/components/schemas/ProblemKind"
@@ -26828,12 +26914,12 @@ components:
         severity:
           $ref: "#/components/schemas/ProblemSeverity"
         sinceMs:
-          description: Unix milliseconds. Absent if it is unknown.
+          description: When the problem began, in Unix milliseconds. Absent if that is unknown.
           type:
           - integer
           - "null"
         summary:
-          description: One sentence for people. The wording of all texts may change.
+          description: One human-readable sentence. The wording of all texts may change.
           type: string
       required:
       - kind
@@ -26873,7 +26959,9 @@ components:
         description: Something could not be checked.
         type: string
       - const: tenant_memory
-        description: Tenants take much of the memory for rules, alerts, silences or dashboards.
+        description: >-
+          Tenants use a large share of the memory that is available for rules, alerts,
+          silences or dashboards.
         type: string
     ProblemSeverity:
       oneOf:
@@ -26943,7 +27031,9 @@ components:
     RaftGroup:
       properties:
         group:
-          description: 0 is the meta group, 1 to 65535 are shards, and 65536 is the rules group.
+          description: >-
+            The group's id. 0 is the meta group, 1 to 65535 are shards, and 65536 is the
+            rules group.
           type: integer
         leaderNode:
           description: The leader, as far as the responding node knows.
@@ -26973,7 +27063,7 @@ components:
         labels:
           additionalProperties:
             type: string
-          description: Those of the configuration, and `name`.
+          description: The receiver's labels from the configuration, plus the label `name`.
           type: object
         name:
           type: string
@@ -27017,8 +27107,8 @@ components:
       type: object
     Related:
       description: >-
-        Queries for the lines and spans of the same service, instance, pod or host.
-        Each finds something in the time range.
+        Queries for the lines and spans of the same service, instance, pod or host. A
+        query is included only if it finds something in the time range.
       properties:
         lines:
           description: LogQL for the lines. It is absent if there are none.
@@ -27053,10 +27143,10 @@ components:
       description: A change of a group's voters.
       properties:
         bytes:
-          description: To copy in all. An estimate.
+          description: An estimate of the total number of bytes to copy.
           type: integer
         copiedBytes:
-          description: What has arrived of them.
+          description: The number of bytes that the new replicas have received.
           type: integer
         fromNodes:
           items:
@@ -27067,7 +27157,7 @@ components:
         reason:
           $ref: "#/components/schemas/ReplicaMoveReason"
         startedMs:
-          description: Unix milliseconds. Absent for a planned move.
+          description: When the move started, in Unix milliseconds. Absent for a planned move.
           type:
           - integer
           - "null"
@@ -27109,33 +27199,35 @@ components:
       description: A node's report of one of its replicas.
       properties:
         appliedIndex:
-          description: The last entry that it has applied.
+          description: The index of the last entry that the replica has applied.
           type: integer
         committedIndex:
-          description: The last entry that it knows to be committed.
+          description: The index of the last entry that the replica knows to be committed.
           type: integer
         flushedIndex:
-          description: The last entry whose effect it has flushed.
+          description: The index of the last entry whose effect the replica has flushed.
           type: integer
         hasQuorum:
-          description: Whether a majority follows it, or the leader that it knows.
+          description: >-
+            Whether the replica knows a leader, which may be itself, and that leader has a
+            quorum.
           type: boolean
         lastLogIndex:
-          description: The last entry in its log.
+          description: The index of the last entry in the replica's log.
           type: integer
         leaderNode:
-          description: The node that leads, as far as it knows.
+          description: The node that leads the group, as far as the replica knows.
           type:
           - integer
           - "null"
         series:
-          description: Its series.
+          description: The number of series in the replica.
           type: integer
         state:
-          description: "Its Raft role: `leader`, `follower`."
+          description: The replica's Raft role, such as `leader` or `follower`.
           type: string
         term:
-          description: Its term.
+          description: The replica's Raft term.
           type: integer
       required:
       - state
@@ -27152,15 +27244,17 @@ components:
       description: What is known of the integrity of one replica.
       properties:
         bytes:
-          description: What that scrub read.
+          description: The number of bytes that the last scrub read.
           type: integer
         damage:
-          description: What is damaged. Absent if nothing is known to be.
+          description: A description of the damage. Absent if no damage is known.
           type:
           - string
           - "null"
         finishedMs:
-          description: When its last scrub ended, in Unix milliseconds. Absent before the first.
+          description: >-
+            When the replica's last scrub ended, in Unix milliseconds. Absent before the
+            first scrub.
           type:
           - integer
           - "null"
@@ -27169,13 +27263,13 @@ components:
         node:
           type: integer
         pending:
-          description: Whether an operator or a repair waits for its next scrub.
+          description: Whether an operator or a repair is waiting for the replica's next scrub.
           type: boolean
         repair:
           anyOf:
           - $ref: "#/components/schemas/Healing"
           - type: "null"
-          description: Present if it is damaged.
+          description: The state of the repair. Present if the replica is damaged.
       required:
       - group
       - node
@@ -27210,7 +27304,7 @@ components:
             type: string
           type: object
         deliveries:
-          description: Alertmanager has no such field.
+          description: The state of the alert's notifications. Alertmanager has no such field.
           items:
             $ref: "#/components/schemas/Delivery"
           type: array
@@ -27256,7 +27350,7 @@ components:
             $ref: "#/components/schemas/Delivery"
           type: array
         escalations:
-          description: The steps that were taken.
+          description: The escalation steps that were taken.
           items:
             $ref: "#/components/schemas/Escalation"
           type: array
@@ -27438,7 +27532,9 @@ components:
     RulePreview:
       properties:
         alerts:
-          description: At most 1,000, by their start. Those that fired are preferred.
+          description: >-
+            At most 1,000 alerts, ordered by their start. If there are more, alerts that
+            fired are preferred.
           items:
             $ref: "#/components/schemas/PreviewedAlert"
           type: array
@@ -27459,7 +27555,9 @@ components:
             $ref: "#/components/schemas/PreviewedRecipient"
           type: array
         onlyPending:
-          description: How many would have ended while they were pending, or would be pending now.
+          description: >-
+            How many alerts would have ended while they were pending, or would be pending
+            now.
           type: integer
         start:
           description: The first evaluation.
@@ -27516,38 +27614,44 @@ components:
       description: One series that changed.
       properties:
         after:
-          description: The mean from the onset on, for as long as the change lasted.
+          description: The mean from the onset until the change ended.
           type: number
         before:
           description: The mean before the onset.
           type: number
         correlation:
-          description: From -1 to 1, with the subject; for a bare time, with a step at its onset.
+          description: >-
+            The correlation with the subject, from -1 to 1. If the request gave only a
+            time, it is the correlation with a step function that steps at the onset.
           type: number
         kind:
           $ref: "#/components/schemas/SeriesKind"
-          description: What it measures.
+          description: What the series measures.
         metric:
           additionalProperties:
             type: string
-          description: Its labels, with the metric's name.
+          description: The labels of the series, including the metric's name.
           type: object
         onset:
-          description: When it changed.
+          description: The time at which the series changed.
           type: number
         presence:
           $ref: "#/components/schemas/Presence"
-          description: Set if what changed is whether the series exists. Its values are then 1 and 0.
+          description: >-
+            Set if the change is that the series appeared or vanished. The values are then
+            1 where it exists, and 0 elsewhere.
         query:
-          description: PromQL that draws what was compared, such as the rate of a counter.
+          description: A PromQL query for the values that were compared, such as the rate of a counter.
           type: string
         similar:
-          description: The queries of the first of them.
+          description: The queries of the first few of these further series.
           items:
             type: string
           type: array
         similarCount:
-          description: How many further series changed alike, and are folded into this one.
+          description: >-
+            The number of further series that changed in the same way, and are grouped
+            under this one.
           type: integer
         values:
           description: The compared points, from `start` on.
@@ -27614,7 +27718,7 @@ components:
         description: Anything else.
         type: string
     SeriesMemory:
-      description: What series take of the memory, in bytes.
+      description: The memory that series use, in bytes.
       properties:
         chunks:
           description: Samples.
@@ -27666,13 +27770,15 @@ components:
       description: The alerts of one severity.
       properties:
         firing:
-          description: How many fire.
+          description: The number of firing alerts with this severity.
           type: integer
         severity:
-          description: The label's value in lower case; empty if it is absent.
+          description: >-
+            The value of the label `severity` in lower case, or empty for alerts without
+            that label.
           type: string
         unhandled:
-          description: How many of them are unhandled.
+          description: The number of these alerts that are unhandled.
           type: integer
       required:
       - severity
@@ -27694,7 +27800,7 @@ components:
           - string
           - "null"
         person:
-          description: It is null in a gap.
+          description: The person who is on call. It is null in a gap of the schedule.
           type:
           - string
           - "null"
@@ -27715,7 +27821,7 @@ components:
     SignInStatus:
       properties:
         url:
-          description: It is null if nobody can sign in.
+          description: The URL for signing in. It is null if nobody can sign in.
           type:
           - string
           - "null"
@@ -27776,16 +27882,16 @@ components:
       description: A pattern that changed with another one, such as the error of a caller.
       properties:
         after:
-          description: The number of its lines from its onset on.
+          description: The number of the pattern's lines since its onset.
           type: integer
         pattern:
-          description: The text of its lines, with `<_>` for what varies.
+          description: The text of the pattern's lines, with `<_>` for the parts that vary.
           type: string
         query:
-          description: LogQL that finds them.
+          description: A LogQL query that finds the lines.
           type: string
         service:
-          description: Their `service_name`.
+          description: The `service_name` of the lines.
           type: string
       required:
       - pattern
@@ -27794,19 +27900,21 @@ components:
       - after
       type: object
     SpanChurn:
-      description: What series did in a span of time, which lasts until the next one.
+      description: The churn in one span of time. A span lasts until the next span starts.
       properties:
         active:
-          description: Series with samples.
+          description: The number of series with samples in the span.
           type: integer
         began:
-          description: Those of them that had none before.
+          description: The number of these series that had no samples before the span.
           type: integer
         ended:
-          description: Series whose newest sample is in it, if that is long ago.
+          description: >-
+            The number of series whose newest sample is in the span, and is old enough for
+            the series to count as ended.
           type: integer
         startTime:
-          description: Unix milliseconds.
+          description: The start of the span, in Unix milliseconds.
           type: integer
       required:
       - startTime
@@ -27854,7 +27962,9 @@ components:
         failingRules:
           type: integer
         firing:
-          description: With the critical and the suppressed ones, without the expected ones.
+          description: >-
+            The number of firing alerts. It includes critical and suppressed alerts, but
+            not alerts that are meant to fire.
           type: integer
         pending:
           type: integer
@@ -27985,7 +28095,7 @@ components:
         droppedTargetCounts:
           additionalProperties:
             type: integer
-          description: By job. It also counts the targets that are not listed.
+          description: The number of dropped targets by job, including the targets that are not listed.
           type: object
         droppedTargets:
           items:
@@ -27997,7 +28107,7 @@ components:
       - droppedTargetCounts
       type: object
     TempoExemplar:
-      description: One of the spans behind a sample.
+      description: One of the spans that contributed to a sample.
       properties:
         labels:
           description: The only label is `trace:id`.
@@ -28042,7 +28152,7 @@ components:
           type: array
         status:
           $ref: "#/components/schemas/TempoStatus"
-          description: It is present only if the result is not exact.
+          description: The status, which is present only if the result is not exact.
       required:
       - series
       - metrics
@@ -28066,7 +28176,7 @@ components:
       description: A series with a value for each step.
       properties:
         exemplars:
-          description: The oldest is first.
+          description: The exemplars, oldest first.
           items:
             $ref: "#/components/schemas/TempoExemplar"
           type: array
@@ -28075,7 +28185,7 @@ components:
             $ref: "#/components/schemas/TempoLabel"
           type: array
         samples:
-          description: The oldest is first. A step without a value has no sample.
+          description: The samples, oldest first. A step without a value has no sample.
           items:
             $ref: "#/components/schemas/TempoSample"
           type: array
@@ -28098,7 +28208,7 @@ components:
           type: array
         status:
           $ref: "#/components/schemas/TempoStatus"
-          description: It is present only if the result is not exact.
+          description: The status, which is present only if the result is not exact.
       required:
       - series
       - metrics
@@ -28309,22 +28419,24 @@ components:
       - seriesCountByLabelValuePair
       type: object
     Urgency:
-      description: How much attention an alert needs, the most first.
+      description: How much attention an alert needs. The most urgent variant comes first.
       oneOf:
       - const: critical
-        description: It fires with the severity `critical`, `page` or `error`.
+        description: The alert fires with the severity `critical`, `page` or `error`.
         type: string
       - const: firing
-        description: It fires.
+        description: The alert fires.
         type: string
       - const: suppressed
-        description: It is silenced or inhibited.
+        description: The alert is silenced or inhibited.
         type: string
       - const: pending
-        description: Its condition holds, but not yet for as long as its rule demands.
+        description: The alert's condition holds, but not yet for as long as its rule requires.
         type: string
       - const: expected
-        description: "It has the severity `none`, as a Watchdog has: it is meant to fire."
+        description: >-
+          The alert has the severity `none`, which means that it is meant to fire, like a
+          Watchdog.
         type: string
     User:
       properties:
