@@ -18,7 +18,8 @@ use crate::print::{self, counted};
 #[derive(Debug, Args)]
 pub struct CopyArgs {
     /// The target: an empty directory or bucket, or an earlier copy. It gets the same key as the source. The flags of
-    /// the source apply to the target too, unless a --to-* flag overrides them.
+    /// the source apply to the target too, unless --to-endpoint, --to-region or --to-credentials-file
+    /// overrides them.
     #[arg(long, value_name = "STORE")]
     to: String,
     /// The URL of the target's server. An empty value selects the standard endpoint of Amazon, Google or Microsoft.
