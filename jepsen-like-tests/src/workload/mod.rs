@@ -45,6 +45,9 @@ pub use send::{conclude, remote_series_of, series_of};
 const LOAD_SERIES: u32 = 200;
 /// The number of load writers.
 const LOAD_WRITERS: u32 = 6;
+/// The rate of the probes is divided by this number while all other workloads run too. At their full rate, the probes
+/// send three quarters of all requests, and the run needs more than two slow cores even without a fault.
+const PROBES_DIVISOR: u32 = 3;
 const LIGHT_LOAD: LoadOptions = LoadOptions {
     samples_per_second: 300,
     writers: 3,
@@ -106,9 +109,12 @@ pub struct Workload {
 /// Starts every kind of writer and reader. The cluster must accept writes, because the probes first look for a series
 /// in each shard.
 pub async fn start_all(nodes: &[Node], options: WorkloadOptions, recorder: &Recorder) -> Result<Workload> {
-    let probes = Some(Probes::start(nodes, options.shards, recorder).await?);
+    let probes = Probes::start_slower(nodes, options.shards, PROBES_DIVISOR, recorder).await?;
     let others = start_without_probes(nodes, options, recorder)?;
-    Ok(Workload { probes, ..others })
+    Ok(Workload {
+        probes: Some(probes),
+        ..others
+    })
 }
 
 /// Starts only the probes and a load of a few series, for clusters whose shards have no room for more. The rates of the
