@@ -44,8 +44,8 @@ pub struct GroupConfig {
     /// command has been proposed by then, its outcome is unknown. Default 10 s.
     pub propose_timeout_ms: u64,
     /// If no majority has acknowledged a leader for this long, the leader returns [`ProposeError::QuorumLost`] and
-    /// [`ReadError::QuorumLost`] instead of waiting. For other replicas, the limit is longer by two maximum election
-    /// timeouts and an allowance for distant voters. Default 1 s.
+    /// [`ReadError::QuorumLost`] instead of waiting. For other replicas, and for a leader that has offered its
+    /// leadership, the limit is longer by two maximum election timeouts and an allowance for distant voters. Default 1 s.
     ///
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost
@@ -328,6 +328,10 @@ impl GroupConfig {
 
     pub(crate) fn election_timeout_max(&self) -> Duration {
         Duration::from_millis(self.election_timeout_max_ms)
+    }
+
+    pub(crate) fn quorum_timeout(&self) -> Duration {
+        Duration::from_millis(self.quorum_timeout_ms)
     }
 }
 

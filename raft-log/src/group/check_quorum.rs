@@ -40,7 +40,10 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 
     fn leads_without_quorum(&self) -> bool {
-        self.contact.leads() && self.quorum_lost().is_some() && !mutant!("heartbeats_without_quorum")
+        // `quorum_lost` would delay the probe after an offer of the leadership, which is when only the probe may find
+        // the successor.
+        let is_overdue = self.contact.age() > self.config.quorum_timeout();
+        self.contact.leads() && is_overdue && !mutant!("heartbeats_without_quorum")
     }
 }
 

@@ -14,7 +14,7 @@
 //!   group, so its node heartbeats name none of the groups that it led before.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use openraft::alias::WatchReceiverOf;
@@ -78,6 +78,8 @@ pub(super) struct Quiescence<R: AsyncRuntime> {
     metrics: WatchReceiverOf<TypeConfig<R>, Metrics<R>>,
     beats: Beats<R::Instant>,
     timers: Mutex<Timers<R::Instant>>,
+    /// The last term in which this replica has offered its leadership to another, or 0 if it has never done so.
+    offered_in: AtomicU64,
     /// The task that asks openraft to send a heartbeat holds `sending`, and the task that passes a received heartbeat
     /// to openraft holds `receiving`. So if openraft hangs, the node's timers don't wait for it, and such tasks don't
     /// pile up.
@@ -92,8 +94,6 @@ struct Timers<I> {
     /// The applied index at the last heartbeat, if the group had unfinished work then. If the index is unchanged at the
     /// next heartbeat, the group counts as stuck.
     busy_at: Option<Option<u64>>,
-    /// The last term in which this replica has offered its leadership to another.
-    offered_in: Option<u64>,
     /// Whether this replica may campaign at all. This is false for one lease after a restart, and while the replica
     /// waits for another voter to start the first election of a new group.
     are_elections_allowed: bool,
@@ -121,7 +121,6 @@ impl<R: AsyncRuntime> Quiescence<R> {
             next_heartbeat: None,
             last_heartbeat: R::Instant::now(),
             busy_at: None,
-            offered_in: None,
             are_elections_allowed: false,
             is_leader_overdue: true,
             election_timeout: random_election_timeout::<R>(config),
@@ -131,6 +130,7 @@ impl<R: AsyncRuntime> Quiescence<R> {
             metrics,
             beats,
             timers: Mutex::new(timers),
+            offered_in: AtomicU64::new(0),
             sending: Arc::new(Semaphore::new(1)),
             receiving: Arc::new(Semaphore::new(1)),
         }
@@ -146,8 +146,13 @@ impl<R: AsyncRuntime> GroupInner<R> {
     pub(super) fn note_offer(&self, is_stepping_down: bool) {
         self.peers.flags.is_stepping_down.store(is_stepping_down, Relaxed);
         let term = self.quiescence.metrics.borrow_watched().current_term;
-        self.quiescence.timers.lock().offered_in = Some(term);
+        self.quiescence.offered_in.store(term, Relaxed);
         self.activity.note_change();
+    }
+
+    /// Whether this replica has offered its leadership to another in `term`, in which it leads.
+    pub(super) fn has_offered_in(&self, term: u64) -> bool {
+        self.quiescence.offered_in.load(Relaxed) == term
     }
 
     /// Runs the timers that are due at `now`. Returns the time of the next call, and what the group needs from the
@@ -284,7 +289,7 @@ impl<R: AsyncRuntime> GroupInner<R> {
             || self.inflight.available_permits() < self.config.max_inflight_bytes;
         let before = std::mem::replace(&mut timers.busy_at, is_busy.then_some(applied));
         let is_stuck = (is_busy && before == Some(applied)) || self.is_stalled();
-        let has_offered = timers.offered_in == Some(term) && !mutant!("quiescent_after_offer");
+        let has_offered = self.has_offered_in(term) && !mutant!("quiescent_after_offer");
         if has_offered || (is_stuck && !mutant!("quiescent_while_stuck")) {
             return None;
         }

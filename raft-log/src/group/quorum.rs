@@ -24,9 +24,12 @@ impl<R: AsyncRuntime> GroupInner<R> {
     /// Returns the time without contact after which the quorum counts as lost. `age` is the time since the last
     /// contact. A replica that doesn't lead waits two more election timeouts, and longer still if voters are distant,
     /// because a dead leader doesn't mean that the quorum is lost.
+    ///
+    /// A leader that has offered its leadership waits as long as a follower. It sends no more heartbeats, so if the
+    /// offer is lost, it hears from nobody until the others have elected a leader.
     fn quorum_limit(&self, age: Duration) -> Duration {
-        let limit = Duration::from_millis(self.config.quorum_timeout_ms);
-        if self.contact.leads() {
+        let limit = self.config.quorum_timeout();
+        if self.contact.leads() && (age <= limit || !self.has_offered_in(self.status.borrow().term)) {
             return limit;
         }
         let limit = limit + 2 * self.config.election_timeout_max();
@@ -100,8 +103,8 @@ impl<R: AsyncRuntime> Group<R> {
     }
 
     /// Returns the time since the last contact with a quorum, if that exceeds the limit. On a leader, the limit is
-    /// [`GroupConfig::quorum_timeout_ms`](crate::GroupConfig::quorum_timeout_ms). Other replicas add two election
-    /// timeouts and an allowance for distant voters. This call is cheap.
+    /// [`GroupConfig::quorum_timeout_ms`](crate::GroupConfig::quorum_timeout_ms). Other replicas, and a leader that has
+    /// offered its leadership, add two election timeouts and an allowance for distant voters. This call is cheap.
     pub fn quorum_lost(&self) -> Option<Duration> {
         self.inner.quorum_lost()
     }

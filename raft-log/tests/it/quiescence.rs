@@ -6,7 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::Instant as _;
 use quorate_raft_log::{
-    AsyncRuntime, DeviceOp, Group, LogDevice, LogKey, MembershipChange, Role, WriterMode,
+    AsyncRuntime, DeviceOp, Group, LogDevice, LogKey, MembershipChange, ProposeError, Role, TransferError,
+    WriterMode,
 };
 use quorate_virtual_time::SimRuntime;
 
@@ -240,6 +241,39 @@ fn a_quiescent_group_changes_its_members_and_its_leader_at_once() {
         assert_eq!(cluster.converge(&[1, 2, 3, 4]).await, ["one", "two"]);
         cluster.shutdown().await;
     });
+}
+
+/// RFT-12
+#[test]
+fn a_leader_whose_offer_is_lost_redirects_to_its_successor_instead_of_reporting_no_quorum() {
+    for seed in 0..20 {
+        SimRuntime::with_seed(seed).block_on(async {
+            let mut cluster = Cluster::<Rt>::new(3, WriterMode::Task);
+            // The election after a lost offer takes longer than this timeout.
+            cluster.config.quorum_timeout_ms = cluster.config.election_timeout_max_ms;
+            let leader = form_and_rest(&mut cluster).await;
+            let [target, successor] = cluster.others(leader)[..] else {
+                panic!("expected two followers")
+            };
+            // The target has the whole log, so it gets the offer although it is cut off.
+            cluster.hub.isolate(target);
+            let group = cluster.group(leader);
+            let offered = group.transfer_leader(cluster.replica(target), 2 * SOON).await;
+            assert!(
+                matches!(offered, Err(TransferError::NotTaken { .. })),
+                "{offered:?}"
+            );
+
+            let proposed = group.propose_within("two".into(), LIMIT).await;
+
+            assert!(
+                matches!(proposed, Err(ProposeError::NotLeader { .. })),
+                "seed {seed}: {proposed:?}"
+            );
+            assert_eq!(cluster.leader_among(&[leader, successor]).await, successor);
+            cluster.shutdown().await;
+        });
+    }
 }
 
 #[test]
