@@ -296,6 +296,23 @@ fn verify(nodes: &Nodes, node: u64) -> (bool, String) {
     (output.status.success(), String::from_utf8(output.stdout).unwrap())
 }
 
+#[test]
+fn without_a_majority_only_a_read_is_advised_to_be_local() {
+    const ADVICE: &str = "a local read";
+    let mut nodes = with_flags(&["--traces-groups=1"]).bootstrapped(3, 3);
+    send(&nodes, 1, &body(1..2, 0));
+    nodes.stop(2);
+    nodes.stop(3);
+    wait_for("the advice in the error of a search", || {
+        let (status, text) = get(nodes.http(1), "/tempo/api/search", &[("q", "{}")]);
+        (status == 503 && text.contains(ADVICE)).then_some(())
+    });
+    let (status, text) = post(&nodes, 1, "default", &body(2..3, 0));
+    assert_eq!(status, 503, "{text}");
+    assert!(text.contains("`quorate cluster status`"), "{text}");
+    assert!(!text.contains(ADVICE), "{text}");
+}
+
 /// Checks SCB-1 and SCB-2.
 #[test]
 fn damaged_span_replicas_are_reported_and_repaired_and_their_nodes_are_ready() {

@@ -89,15 +89,13 @@ impl Node {
         GroupClient::new(group, replicas, peers.clone(), view.clone())
     }
 
-    /// If a request failed because its group has no quorum, returns the error with a message that says how to fix that.
-    /// Other errors are returned unchanged.
+    /// If a request failed because damaged replicas have cost its group the quorum, returns the error with a message
+    /// that says how to recover. Other errors are returned unchanged.
     pub(crate) fn explained(&self, group: GroupId, mut error: ApiError) -> ApiError {
         let view = self.services.view.get();
         let damage = view.and_then(|view| self.services.replicas.explain_lost_quorum(&view, group));
         if let Some(why) = damage.filter(|_| error.code.retryable()) {
             error.message = why;
-        } else if error.code == ErrorCode::NoQuorum {
-            return error.without_majority(self.spec.signal.records);
         }
         error
     }

@@ -209,7 +209,12 @@ impl Reads {
             .router
             .read(routed, holders, || ready(read.is_linearizable), read_at)
             .await;
-        response.map_err(|error| self.node.explained(group, error))
+        response.map_err(|mut error| {
+            if error.code == ErrorCode::NoQuorum {
+                error = error.without_majority(self.node.records());
+            }
+            self.node.explained(group, error)
+        })
     }
 
     /// Reads from the replica of this node.
