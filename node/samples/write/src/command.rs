@@ -75,9 +75,7 @@ impl ShardCommands {
             return Err(ApiError::new(ErrorCode::BadData, what));
         }
         let body = Body::Deletion(to_proto(deletion));
-        let runs = shards.map(|shard| self.run(shard, &body, deadline));
-        let outcomes = futures_util::future::join_all(runs).await;
-        outcomes.into_iter().try_for_each(|done| done.map(drop))
+        self.run_on_each(shards, &body, deadline).await
     }
 
     /// Requests quota for `wanted` more series of a tenant on a shard. Returns whether there is room now.
@@ -115,7 +113,17 @@ impl ShardCommands {
             meta_index: self.quotas.meta_index(),
             ..self.quotas.request("")?
         });
-        let runs = shards.map(|shard| self.run(shard, &body, deadline));
+        self.run_on_each(shards, &body, deadline).await
+    }
+
+    /// Runs a command on all `shards` at once. Returns the first error, after all of them have finished.
+    async fn run_on_each(
+        &self,
+        shards: impl Iterator<Item = u32>,
+        body: &Body,
+        deadline: Instant,
+    ) -> Result<(), ApiError> {
+        let runs = shards.map(|shard| self.run(shard, body, deadline));
         let outcomes = futures_util::future::join_all(runs).await;
         outcomes.into_iter().try_for_each(|done| done.map(drop))
     }
