@@ -149,8 +149,9 @@ impl<R: AsyncRuntime> Group<R> {
     ///
     /// The wait is needed because openraft's leader steps down permanently as soon as it offers leadership, and a
     /// lagging target could not take over. The target first has to catch up while proposals continue. Only then are
-    /// proposals paused, so that it can get the last entries. So a target that is dead or far behind doesn't delay
-    /// proposals.
+    /// proposals paused, so that it can get the last entries. So a target that lacks entries and can't get them
+    /// doesn't delay proposals. A target that has the whole log gets the offer even if it has just died, and the group
+    /// then needs an election.
     pub async fn transfer_leader(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
         let half = timeout / 2;
         let deadline = R::Instant::now() + half;

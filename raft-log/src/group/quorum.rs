@@ -29,12 +29,19 @@ impl<R: AsyncRuntime> GroupInner<R> {
     /// offer is lost, it hears from nobody until the others have elected a leader.
     fn quorum_limit(&self, age: Duration) -> Duration {
         let limit = self.config.quorum_timeout();
-        if self.contact.leads() && (age <= limit || !self.has_offered_in(self.status.borrow().term)) {
-            return limit;
+        if self.contact.leads() {
+            if age <= limit {
+                // A leader's calls mostly return here, without having to look up the term.
+                return limit;
+            }
+            let term = self.status.borrow().term;
+            if !self.has_offered_in(term) {
+                return limit;
+            }
         }
         let limit = limit + 2 * self.config.election_timeout_max();
         if age <= limit {
-            // Most calls return here, without having to look up the round trips.
+            // A follower's calls mostly return here, without having to look up the round trips.
             return limit;
         }
         let status = self.status.borrow();
