@@ -45,8 +45,8 @@ pub use send::{conclude, remote_series_of, series_of};
 const LOAD_SERIES: u32 = 200;
 /// The number of load writers.
 const LOAD_WRITERS: u32 = 6;
-/// The rate of the probes is divided by this number while all other workloads run too. At their full rate, the probes
-/// send three quarters of all requests, and the run needs more than two slow cores even without a fault.
+/// [`start_all`] divides the rate of the probes by this number. At their full rate, the probes would send three quarters
+/// of all requests, and the run would need more than two slow cores even without a fault.
 const PROBES_DIVISOR: u32 = 3;
 const LIGHT_LOAD: LoadOptions = LoadOptions {
     samples_per_second: 300,

@@ -16,7 +16,7 @@ use crate::cluster::{Node, client_of_all};
 use crate::history::{Action, Level, Recorder, Stage};
 use crate::values::{Batch, FIRST_PROBE, PROBE_METRIC, SeriesId};
 
-/// The interval of writes, which is the precision with which outages are measured.
+/// The interval of writes at the full rate. Outages are measured to within one interval.
 const WRITE_INTERVAL: Duration = Duration::from_millis(25);
 const QUERY_INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum number of requests of one probe that are in flight. It is high because a shard may stall for a while.

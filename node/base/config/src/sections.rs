@@ -265,8 +265,8 @@ section! {
         /// starts an election.
         pub election_timeout_max: Duration = Duration::from_millis(375),
         /// How long a shard may lack a majority before writes and linearizable reads get 503 at once instead of
-        /// waiting. The time of two elections is added unless this node leads the shard and isn't handing it over. As long
-        /// as most of the shard's nodes respond, requests wait up to 6 s for a third node to relay a broken link.
+        /// waiting. The time of two elections is added unless this node leads the shard and isn't handing it over.
+        /// As long as most of the shard's nodes respond, requests wait up to 6 s for a third node to relay a broken link.
         pub quorum_timeout: Duration = Duration::from_secs(1),
         /// How much later a spare may get log entries. A spare is a follower that isn't needed for the majority. The
         /// delay saves CPU. A spare gets the entries at once if a read waits for them, or if a commit takes a sixth of

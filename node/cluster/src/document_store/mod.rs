@@ -88,16 +88,7 @@ impl DocumentStore {
     /// Reads all documents, with every change that was committed before this call.
     pub fn latest(&self) -> BoxFuture<'_, Result<Arc<Documents>, ApiError>> {
         Box::pin(async {
-            let failed = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
-            let group = &self.meta.group;
-            let index = group
-                .read_index(READ_TIMEOUT)
-                .await
-                .map_err(|error| failed(error.to_string()))?;
-            group
-                .wait_applied(index, READ_TIMEOUT)
-                .await
-                .map_err(|error| failed(error.to_string()))?;
+            self.meta.catch_up(READ_TIMEOUT).await?;
             let cluster = self.meta.machine.state().cluster;
             Ok(cluster.map(|cluster| cluster.documents).unwrap_or_default())
         })

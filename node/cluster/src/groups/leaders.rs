@@ -27,7 +27,8 @@ const LOCAL_TRIES: u32 = 10;
 /// The timeout of a request to a guessed leader, when the local replica has lost its quorum.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long a leader may still claim to lead after it has lost its quorum: the default quorum timeout plus one tick.
+/// How long a leader may still claim to lead after it has lost its quorum: the default quorum timeout plus one tick,
+/// with a margin. A leader that has offered its leadership can claim it a little longer, which only delays a refusal.
 const CLAIM_OUTLIVES_QUORUM: Duration = Duration::from_millis(2_500);
 
 /// Where a group is led, as far as this node knows.

@@ -1,5 +1,7 @@
 //! This node's replica of the meta group, and commands for that group.
 
+use std::time::Duration;
+
 use futures_util::future::BoxFuture;
 use quorate_api::ApiError;
 use quorate_raft_log::ReplicaId;
@@ -32,6 +34,19 @@ impl MetaReplica {
         Box::pin(async move {
             let reply = propose(peers, Some(&self.group), command).await;
             reply.map_err(|error| ApiError::new(error.code, format!("meta group: {}", error.message)))
+        })
+    }
+
+    /// Waits until this replica has applied every entry that was committed before the call, and returns the index of the
+    /// last one. Getting that index and applying may each take `timeout`.
+    pub fn catch_up(&self, timeout: Duration) -> BoxFuture<'_, Result<u64, ApiError>> {
+        Box::pin(async move {
+            let failed = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
+            let index = self.group.read_index(timeout).await;
+            let index = index.map_err(|error| failed(error.to_string()))?;
+            let applied = self.group.wait_applied(index, timeout).await;
+            applied.map_err(|error| failed(error.to_string()))?;
+            Ok(index)
         })
     }
 }

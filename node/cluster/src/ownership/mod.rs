@@ -75,9 +75,9 @@ impl WorkKey<'_> {
 
 /// Tells a feature which keys this node owns.
 ///
-/// Ownership is not a lock. A leader that is cut off finds out only after the quorum timeout, and another node may own
-/// its keys before that. So the work must be idempotent, or fenced by what it writes, such as the expected revision of
-/// a document.
+/// Ownership is not a lock. A leader that is cut off finds out only after the quorum timeout, or two election
+/// timeouts later if it has offered its leadership. Another node may own its keys before that. So the work must be
+/// idempotent, or fenced by what it writes, such as the expected revision of a document.
 pub struct Ownership {
     view: Arc<CurrentView>,
     /// The Raft terms of the groups whose keys this node owns.

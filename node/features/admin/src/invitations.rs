@@ -181,7 +181,7 @@ impl Invitations {
             Authority::check_request(&hosts, &request.public_key).map_err(refused)?;
             self.authority_dir()?;
         }
-        self.catch_up().await?;
+        self.audit.meta.catch_up(CATCH_UP_TIMEOUT).await?;
         // Anybody may send this request. So it is checked here first, and only a request that will succeed reaches the
         // Raft log.
         let checked = self.check(&admit).inspect_err(|error| {
@@ -213,7 +213,7 @@ impl Invitations {
             };
             self.propose(record, AdmissionCommand::Admit(admit.clone()))
                 .await?;
-            self.catch_up().await?;
+            self.audit.meta.catch_up(CATCH_UP_TIMEOUT).await?;
         }
         // The id is read again, because another joining node may have taken the one that the first check predicted.
         let (node_id, _) = self.check(&admit)?;
@@ -247,7 +247,7 @@ impl Invitations {
         let renewable = self.tls.renewable(node, certificate, SystemClock.now_ms());
         let renewable = renewable.map_err(|error| refused(describe(error)))?;
         // Catch up first, because the member may have been removed by a change that this node hasn't applied yet.
-        self.catch_up().await?;
+        self.audit.meta.catch_up(CATCH_UP_TIMEOUT).await?;
         let member = self
             .audit
             .meta
@@ -356,16 +356,6 @@ impl Invitations {
                 .is_some_and(|known| known.grpc == admit.node.grpc);
             Ok((id, has_address && cluster.joins.get(&id) == Some(&admit.nonce)))
         })
-    }
-
-    /// Waits until this node has applied all that the meta group has committed.
-    async fn catch_up(&self) -> Result<(), ApiError> {
-        let behind = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
-        let group = &self.audit.meta.group;
-        let index = group.read_index(CATCH_UP_TIMEOUT).await;
-        let index = index.map_err(|error| behind(error.to_string()))?;
-        let applied = group.wait_applied(index, CATCH_UP_TIMEOUT).await;
-        applied.map_err(|error| behind(error.to_string()))
     }
 
     async fn propose(&self, record: Change, command: AdmissionCommand) -> Result<(), ApiError> {

@@ -16,7 +16,7 @@ use quorate_proto::ErrorCode;
 use quorate_runtime::next_tick;
 use quorate_write::ShardCommands;
 
-/// How long a node waits for its own view to show a change that it forwarded to the meta group.
+/// How long a node waits for its own view to show a change that its replica of the meta group has applied.
 const LEARNED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Returns the limits in force for all tenants, or for one.
@@ -74,6 +74,13 @@ pub(super) async fn set(
     if let Reply::Refused(why) = commands.set_limits(&command).await? {
         return Err(ApiError::new(ErrorCode::BadData, why));
     }
+    // The limits are set even if a later step fails. A shard without a leader gets them when it has elected one.
+    let unconfirmed = |error: ApiError| {
+        let what = format!("the limits are set, but not in force everywhere yet: {error}");
+        ApiError::new(error.code, what)
+    };
+    // The shards are asked for limits as new as this node's, so this node must have the change first.
+    audit.meta.catch_up(timeout).await.map_err(unconfirmed)?;
     view.learn(LEARNED_WITHIN, |view| has(view, &wanted)).await;
     let tenant = wanted.tenant.as_deref();
     warn_of_retention(&*view.known()?, &wanted, before_ms);
@@ -81,11 +88,7 @@ pub(super) async fn set(
     let shards: Vec<u32> = view.get().map(|v| v.shards().collect()).unwrap_or_default();
     let deadline = Instant::now() + timeout;
     let spread = commands.spread_limits(shards.into_iter(), deadline);
-    // The limits are set even if this fails. A shard without a leader gets the limits when it has elected one.
-    spread.await.map_err(|e| {
-        let what = format!("the limits are set, but not in force everywhere yet: {e}");
-        ApiError::new(e.code, what)
-    })?;
+    spread.await.map_err(unconfirmed)?;
     Ok(in_force(&*view.known()?, tenant))
 }
 

@@ -79,7 +79,8 @@ impl Quotas {
     }
 
     /// Builds a request that asks for no additional quota, with the quota epoch that this node knows. Such a request
-    /// only makes a shard report its current quota to the meta group.
+    /// makes a shard write the current limits into its log and, unless `tenant` is empty, report that tenant's quota to
+    /// the meta group.
     pub(super) fn request(&self, tenant: &str) -> Result<QuotaRequest, ApiError> {
         Ok(QuotaRequest {
             tenant: tenant.to_owned(),
@@ -88,7 +89,7 @@ impl Quotas {
         })
     }
 
-    /// The index of the meta group's log that this node's view reflects.
+    /// The index up to which this node has applied the meta group's log.
     pub(super) fn meta_index(&self) -> u64 {
         self.meta.machine.applied_index()
     }
@@ -134,6 +135,7 @@ impl Quotas {
         let is_in_view = |state: &MetaState| {
             state.cluster.as_ref().is_some_and(|cluster| {
                 cluster.limits == view.limits
+                    && cluster.tenants.quota_epoch(&cluster.limits) == view.quota_epoch()
                     && cluster.tenants.retentions(&cluster.limits) == view.retentions
             })
         };

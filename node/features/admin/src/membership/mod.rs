@@ -19,7 +19,7 @@ use quorate_runtime::{Clock as _, SystemClock};
 use commands::MembershipError;
 
 /// The timeout of each step of a linearizable read of the meta state.
-const READ_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reports the members of the cluster, and carries out an operator's changes to them.
 pub struct Membership {
@@ -37,17 +37,6 @@ pub struct Membership {
     pub replicas: Arc<quorate_cluster::groups::Replicas>,
     /// Plans the moves.
     pub planner: Arc<Planner>,
-}
-
-/// Waits until this node has applied every change of the meta state that was committed before the call, and returns the
-/// index of the last change.
-pub(crate) async fn catch_up(meta: &MetaReplica) -> Result<u64, ApiError> {
-    let failed = |why: String| ApiError::no_quorum(format!("meta group: {why}"));
-    let index = meta.group.read_index(READ_TIMEOUT).await;
-    let index = index.map_err(|error| failed(error.to_string()))?;
-    let applied = meta.group.wait_applied(index, READ_TIMEOUT).await;
-    applied.map_err(|error| failed(error.to_string()))?;
-    Ok(index)
 }
 
 impl Membership {
@@ -141,7 +130,7 @@ impl MembershipApi for Membership {
 
     fn plan(&self, change: PlanMovesRequest) -> BoxFuture<'_, Result<MembershipStatus, ApiError>> {
         async move {
-            let meta_index = catch_up(&self.meta).await?;
+            let meta_index = self.meta.catch_up(READ_TIMEOUT).await?;
             let commands = commands::for_plan(change);
             let cluster = commands::applied(self.cluster()?, &commands)?;
             let plan = self.preview(&commands).await?;
@@ -153,7 +142,7 @@ impl MembershipApi for Membership {
     fn change(&self, change: MembershipChange, record: Change) -> BoxFuture<'_, Result<u64, ApiError>> {
         async move {
             // Catch up first, because the operator's previous change may have gone through another node.
-            let meta_index = catch_up(&self.meta).await?;
+            let meta_index = self.meta.catch_up(READ_TIMEOUT).await?;
             let cluster = self.cluster()?;
             let Some(command) = commands::for_change(change, &cluster, SystemClock.now_ms())? else {
                 return Ok(meta_index);
@@ -168,7 +157,7 @@ impl MembershipApi for Membership {
             if let Reply::Refused(why) = self.meta.command(&self.peers, &command).await? {
                 return Err(MembershipError::Refused(why).into());
             }
-            catch_up(&self.meta).await
+            self.meta.catch_up(READ_TIMEOUT).await
         }
         .boxed()
     }

@@ -14,7 +14,7 @@ use quorate_proto::v1::{CheckStopResponse, GroupAtRisk};
 use tokio::time::Instant;
 
 use crate::Reports;
-use crate::membership::catch_up;
+use crate::membership::READ_TIMEOUT;
 use verdict::{Facts, NodeFacts};
 
 /// The time within which a voter must apply what was committed when the check began, to count as up to date. The
@@ -77,7 +77,7 @@ pub(crate) async fn check(
 /// Waits until this node has applied what the meta group has committed. If that fails, returns a message that says why
 /// this node's placement may be outdated.
 async fn staleness(meta: &MetaReplica, own: u64) -> Option<String> {
-    let why = catch_up(meta).await.err()?.message;
+    let why = meta.catch_up(READ_TIMEOUT).await.err()?.message;
     Some(format!(
         "node {own} can't confirm that its placement is current: {why}"
     ))
