@@ -45,7 +45,8 @@ pub struct GroupConfig {
     pub propose_timeout_ms: u64,
     /// If no majority has acknowledged a leader for this long, the leader returns [`ProposeError::QuorumLost`] and
     /// [`ReadError::QuorumLost`] instead of waiting. For other replicas, and for a leader that has offered its
-    /// leadership, the limit is longer by two maximum election timeouts and an allowance for distant voters. Default 1 s.
+    /// leadership, the limit is longer by two maximum election timeouts and an allowance for distant voters.
+    /// Default 1 s.
     ///
     /// [`ProposeError::QuorumLost`]: crate::ProposeError::QuorumLost
     /// [`ReadError::QuorumLost`]: crate::ReadError::QuorumLost

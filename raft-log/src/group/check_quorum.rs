@@ -40,8 +40,8 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 
     fn leads_without_quorum(&self) -> bool {
-        // `quorum_lost` would delay the probe after an offer of the leadership, which is when only the probe may find
-        // the successor.
+        // This doesn't use `quorum_lost`, which waits longer after an offer of the leadership. A leader that has made
+        // an offer sends no heartbeats, so it may need the probe to find its successor.
         let is_overdue = self.contact.age() > self.config.quorum_timeout();
         self.contact.leads() && is_overdue && !mutant!("heartbeats_without_quorum")
     }

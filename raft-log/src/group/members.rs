@@ -147,11 +147,11 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Hands leadership to `to`, after waiting until it has the whole log.
     ///
-    /// The wait is needed because openraft's leader steps down permanently as soon as it offers leadership, and a
-    /// lagging target could not take over. The target first has to catch up while proposals continue. Only then are
-    /// proposals paused, so that it can get the last entries. So a target that lacks entries and can't get them
-    /// doesn't delay proposals. A target that has the whole log gets the offer even if it has just died, and the group
-    /// then needs an election.
+    /// The wait is needed because a leader stops leading as soon as it makes the offer, and a lagging target could not
+    /// take over. The target first has to catch up while proposals continue. Only then are proposals paused, so that it
+    /// can get the last entries. So a target that lacks entries and can't get them doesn't delay proposals.
+    ///
+    /// A target that has the whole log gets the offer even if it has just died. The group then needs an election.
     pub async fn transfer_leader(&self, to: ReplicaId, timeout: Duration) -> Result<(), TransferError> {
         let half = timeout / 2;
         let deadline = R::Instant::now() + half;
