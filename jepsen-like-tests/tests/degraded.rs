@@ -254,28 +254,6 @@ async fn a_node_below_its_disk_reserve_reads_on_and_recovers() -> Result<()> {
     testbed.stop()
 }
 
-/// Changes a limit through a node whose replica of the meta group may lag. The node may fail the request, but it must not
-/// confirm the change while it still has the old limit, because it then can't know that the shards have the new one.
-async fn confirms_no_limit_that_it_lacks(node: &Node) -> Result<()> {
-    const MAX_SERIES: u64 = 1_000;
-    let client = client_of(node)?.with_timeout(Duration::from_secs(10));
-    let changes = [("max_series".to_owned(), Some(MAX_SERIES))];
-    match client.set_limits(Some("limited"), &changes).await {
-        Ok(response) => {
-            let limit = response.limits.iter().find(|limit| limit.name == "max_series");
-            let value = limit.map(|limit| limit.value);
-            ensure!(
-                value == Some(MAX_SERIES),
-                "it confirmed the change, but has {value:?}"
-            );
-        }
-        Err(error) => say(format_args!(
-            "degraded: a change of limits was not confirmed: {error}"
-        )),
-    }
-    Ok(())
-}
-
 /// Followers can commit entries even if their leader's disk hangs. Without a leadership transfer, that leader would
 /// keep leading until it has to store a vote, and all requests to it would block.
 #[tokio::test(flavor = "multi_thread")]
@@ -342,7 +320,6 @@ async fn a_node_whose_disk_hangs_hands_over_and_recovers() -> Result<()> {
         stores_again("writes by way of every node", node, 4)?;
     }
     let stored = count(&read(other, "linearizable")?)?;
-    confirms_no_limit_that_it_lacks(victim).await?;
 
     testbed.disk_fault(victim.id, DiskFault::None)?;
     cluster::await_ready(&victim.http, HEAL)?;

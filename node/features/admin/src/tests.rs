@@ -1,18 +1,22 @@
 //! Credentials, invitations and limits, with the meta group of a testbed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_access::{JoinToken, Remote, Tls};
 use quorate_api::{
-    AccessApi as _, ApiError, Change, Grant, NewToken, NewUser, RETENTION, Scope, Session, Sessions,
+    AccessApi as _, ApiError, Change, Grant, LimitChanges, NewToken, NewUser, RETENTION, Scope, Session,
+    Sessions,
 };
 use quorate_archive::NoArchive;
 use quorate_cluster::meta::{Command, META_GROUP, Reply};
-use quorate_cluster::{Audit, Identity, level};
+use quorate_cluster::{Audit, Gate, Identity, level};
 use quorate_proto::ErrorCode::{self, BadData, NotFound, Unauthenticated};
 use quorate_proto::internal::AdmitRequest;
 use quorate_proto::v1::InviteRequest;
+use quorate_runtime::SystemClock;
 use quorate_testbed::{Node, Testbed, until};
+use quorate_write::{Quotas, ShardCommands};
 
 use crate::{Credentials, Invitations, limits};
 
@@ -306,6 +310,49 @@ async fn a_tenant_keeps_its_own_retention_only_while_that_of_all_is_longer() {
         until("the new retention", || retention("a") == of_a).await;
         assert_eq!(retention("b"), of_b);
     }
+    testbed.stop().await;
+}
+
+/// A node asks the shards only for limits as new as its own, so it must not confirm a change that it lacks itself.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_lags_behind_the_meta_group_confirms_no_change_of_limits() {
+    let mut testbed = start().await;
+    let leader = testbed.leader(META_GROUP).await.id();
+    let connected = leader % 3 + 1;
+    let lagging = connected % 3 + 1;
+    testbed.kill(lagging).await;
+    // The replica and the view of the dead node never get the change. The other node's connections reach the leader.
+    let connected = testbed.node(connected);
+    let audit = Audit {
+        peers: connected.peers.clone(),
+        ..audit(testbed.node(lagging))
+    };
+    let gate = Arc::new(Gate::new(Arc::new(SystemClock)));
+    let quotas = Quotas::new(
+        audit.view.clone(),
+        audit.meta.clone(),
+        audit.peers.clone(),
+        gate.clone(),
+    );
+    let commands = ShardCommands::new(
+        Arc::default(),
+        connected.leaders.clone(),
+        audit.peers.clone(),
+        gate,
+        quotas,
+    );
+    let wanted = LimitChanges {
+        tenant: Some("a".into()),
+        changes: vec![("max_series".into(), Some(10))],
+    };
+
+    let timeout = Duration::from_secs(1);
+    let result = limits::set(&audit.view, &audit, &commands, timeout, wanted, record("")).await;
+    assert_refused(
+        result,
+        ErrorCode::NoQuorum,
+        "set, but not in force everywhere yet",
+    );
     testbed.stop().await;
 }
 
