@@ -57,7 +57,7 @@ pub struct WriteTimes {
 }
 
 impl WriteTimes {
-    /// Summarises the times of one or more writes, which are in the order of the writes.
+    /// Summarises the latencies of one or more writes. `times` must be in the order in which the writes were due.
     fn of(mut times: Vec<Duration>) -> WriteTimes {
         let slowest = (0..).zip(times.iter().copied()).max_by_key(|(_, time)| *time);
         let (number, slowest) = slowest.unwrap_or_default();

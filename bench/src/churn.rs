@@ -81,7 +81,7 @@ enum Values {
     One,
     /// A gauge of whole numbers between this value and 9/8 of it.
     Gauge(u64),
-    /// A counter that grows by between this value and 9/8 of it in each scrape.
+    /// A counter whose increase in each scrape is between this value and 9/8 of it.
     Counter(u64),
     /// Like `Counter`, but in hundredths.
     Seconds(u64),

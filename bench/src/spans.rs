@@ -22,7 +22,7 @@ const AGENTS: [&str; 3] = ["okhttp/4.12.0", "Go-http-client/2.0", "python-reques
 const SERVER: u8 = 2;
 const CLIENT: u8 = 3;
 
-/// A number of traces that begin at even intervals.
+/// A sequence of generated traces that begin at even intervals.
 #[derive(Debug, Clone, Copy)]
 pub struct Traces {
     /// The number of traces.

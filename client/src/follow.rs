@@ -11,8 +11,8 @@ use std::time::Duration;
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Fetches the cluster's members at every interval, until the last clone of the client is dropped. The function
-/// `client` builds a temporary client for each request, because a client that this task kept would keep the endpoints
-/// alive forever.
+/// `client` builds a temporary client for each request. If this task held a client permanently, the endpoints would
+/// never be dropped, and the task would never end.
 pub(crate) async fn follow_membership(
     endpoints: Weak<Endpoints>,
     interval: Duration,

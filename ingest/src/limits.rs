@@ -1,8 +1,8 @@
 //! The limits of one request and of one series.
 
-/// The maximum size of a decompressed request, whatever the configuration says. The reason is that offsets into a batch
-/// are 32 bits wide. A batch can grow to twice this size, because it appends a copy of labels that are scattered in the
-/// request.
+/// The maximum size of a decompressed request, whatever the configuration says. The limit ensures that offsets into a
+/// batch fit into 32 bits. It leaves room for a batch to grow to twice the size of its request, which can happen
+/// because the batch appends a copy of labels that are scattered in the request.
 pub const MAX_REQUEST_BYTES: usize = 1 << 30;
 
 /// The limits of one request and of one series. A request that exceeds its limits is refused as a whole

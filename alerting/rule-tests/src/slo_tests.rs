@@ -206,8 +206,8 @@ fn the_arithmetic_of_the_month() {
     assert_eq!(month().episodes(TICKET, 0), tickets);
 }
 
-/// When the rules are evaluated every 40 minutes, the budget is computed from only 4 of every 40 minutes, and so misses
-/// the spike.
+/// Each evaluation records a rate over five minutes, which covers four minutes of events. So with an evaluation every
+/// 40 minutes, the budget is computed from only 4 of every 40 minutes, and misses the spike.
 #[test]
 fn a_month_in_ticks_of_forty_minutes() {
     month().check(OWN, 40, Some(0.06));

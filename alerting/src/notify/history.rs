@@ -16,8 +16,8 @@ struct Followed {
     /// The number of notifications that the group sends when the alert resolves: one for each notified integration with
     /// `send_resolved`.
     ends: usize,
-    /// The number of the group's following `Notified` events that still concern the alert. It is `usize::MAX` while the
-    /// alert fires in this group.
+    /// How many more `Notified` events of the group concern the alert. At 0, the group's events are dropped. The value
+    /// is `usize::MAX` while the alert fires in this group, and at most `ends` after it has resolved.
     left: usize,
 }
 

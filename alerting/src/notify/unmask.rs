@@ -374,7 +374,7 @@ fn service_of(key: &str) -> &str {
     }
 }
 
-/// The parts of a configuration whose secrets are used.
+/// The parts of a configuration that hold the secrets for notifications: `global` and the receivers.
 struct Config<'a> {
     global: Unit<'a>,
     receivers: Receivers<'a>,

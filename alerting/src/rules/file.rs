@@ -84,7 +84,8 @@ pub(super) fn gather<T>(
 ) -> Result<T, Vec<Diagnostic>> {
     let roots = check_aliases(text).and_then(|()| Node::parse_all_within(text, MAX_RULE_BYTES));
     let roots = roots.map_err(|error| vec![error.into()])?;
-    // The documents are parsed already, so this only collects the diagnostics.
+    // `Diagnostics::gather` gets an empty text, because the documents are parsed already. The call only collects the
+    // diagnostics.
     Diagnostics::gather("", |_, diagnostics| read(&roots, diagnostics))
 }
 

@@ -66,8 +66,8 @@ impl Answer {
             .all(|value| *value == 0.0)
     }
 
-    /// The sorted values at each time, without labels. Only these can be compared when ties decide which series are
-    /// selected.
+    /// Returns the sorted values at each time, without labels. If series tie, as in `topk`, each server may select
+    /// different series, so only the values can be compared.
     fn values_by_time(&self) -> BTreeMap<i64, Vec<f64>> {
         let mut by_time: BTreeMap<i64, Vec<f64>> = BTreeMap::new();
         if let Answer::Values(values) = self {

@@ -33,7 +33,7 @@ pub(crate) trait Source: Sync {
 
     fn count(&self) -> u64;
 
-    /// The line with a number below [`Source::count`].
+    /// Returns the line with this number, which must be below [`Source::count`].
     fn line(&self, number: u64) -> Line;
 
     /// Returns the request with this number, or `None` if the number is beyond the last request. The request has only

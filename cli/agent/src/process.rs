@@ -1,5 +1,5 @@
-//! Collects the metrics of node processes that nodes don't store themselves. The metrics are named as in Prometheus's
-//! client libraries.
+//! Collects metrics about the processes of nodes, but only those metrics that the nodes don't store themselves. The
+//! metrics are named as in Prometheus's client libraries.
 
 use procfs::process::Process;
 

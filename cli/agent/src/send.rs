@@ -27,7 +27,7 @@ pub struct RemoteWrite {
 /// The outcome of sending a request once.
 pub(crate) enum Attempt {
     Accepted,
-    /// A node has permanently rejected some or all of its content.
+    /// A node has permanently rejected some or all of the request's content.
     Rejected {
         is_too_large: bool,
         error: String,

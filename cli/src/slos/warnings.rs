@@ -35,7 +35,7 @@ pub(crate) async fn warn_after_apply(client: &Client, connect: &ConnectArgs, set
     if is_pruned {
         return;
     }
-    // The role `rules` may apply rules without being allowed to read them, so a failure is ignored.
+    // A failure is ignored, because a caller with the role `rules` can apply rules but may not be allowed to read them.
     let Ok(stored) = client.search_rules(&SearchRulesRequest::default()).await else {
         return;
     };

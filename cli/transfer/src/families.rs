@@ -8,8 +8,8 @@ use quorate_ingest::{MetadataField, TextDescription};
 /// The maximum number of families in one request.
 const REQUEST_FAMILIES: usize = 1_000;
 
-/// The metric types whose series names have a suffix after the family name: counter and info, each as its number and
-/// its suffix.
+/// The metric types whose series names add a suffix to the family name, which are counter and info. Each pair has the
+/// number of the type and the suffix.
 const SUFFIXED: [(i32, &str); 2] = [(1, "_total"), (6, "_info")];
 
 /// Metadata by metric name.

@@ -42,8 +42,8 @@ impl Backlogs {
         }
     }
 
-    /// Lines that seemed to come from another zone were given their arrival time. This gives such lines their stated
-    /// time back if their sender turns out to be sending a backlog. Returns the number of restored lines.
+    /// Restores the stated time of lines that seemed to come from another zone, if their sender turns out to be sending
+    /// a backlog. These lines had been given their arrival time instead. Returns the number of restored lines.
     pub(super) fn restore(self, lines: &mut [Line]) -> u64 {
         let backlogs = self.senders.into_values().filter(Sender::sends_backlog);
         let mut restored = 0;

@@ -268,8 +268,9 @@ impl Builder {
         }
         let mut text = String::new();
         let mut truncated_bytes = sent_bytes;
-        // The slice may end in the middle of a character. That is harmless, because the output is full before that
-        // point: a replacement character is never shorter than the bytes that it replaces.
+        // The slice may end in the middle of a character. That is harmless, because `text` reaches `max_bytes` before
+        // the loop gets to that character: a cut slice is longer than `max_bytes`, and a replacement character is never
+        // shorter than the invalid bytes that it replaces.
         for chunk in start[..start.len().min(max_bytes + 4)].utf8_chunks() {
             let valid = chunk.valid();
             let end = (0..=valid.len().min(max_bytes - text.len())).rfind(|end| valid.is_char_boundary(*end));
@@ -317,8 +318,8 @@ impl Builder {
         Ok(self.next_time_ns())
     }
 
-    /// Adds a line with the metadata in [`Builder::fields`]. `preferred` is a number of fields at the end of that list.
-    /// If the fields don't all fit, these take priority over the others.
+    /// Adds a line with the metadata in [`Builder::fields`]. If the fields don't all fit, the last `preferred` fields
+    /// of that list take priority over the others.
     pub(super) fn add(
         &mut self,
         source: &Source,

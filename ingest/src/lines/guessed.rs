@@ -6,7 +6,8 @@ use jiff::Timestamp;
 const MINUTE_NS: u64 = 60_000_000_000;
 /// How far a sender's clock may be ahead.
 pub const MAX_AHEAD_NS: u64 = 10 * MINUTE_NS;
-/// The start of 1971. A clock that was never set counts from 1970.
+/// The start of 1971. An earlier time is assumed to come from a clock that was never set, because such a clock counts
+/// from 1970.
 pub const MIN_SET_NS: u64 = 365 * 24 * 60 * MINUTE_NS;
 /// A time in September 2001. A backlog is assumed to be newer than this time. The bound catches the many clocks that
 /// begin in 2000 if they were never set.

@@ -231,7 +231,7 @@ struct Case {
 fn cases() -> impl Strategy<Value = Case> {
     let overrides = prop::collection::vec((0..3usize, 0..87_000i64, 1..2_000i64), 0..6);
     let shift_hours = prop::sample::select(vec![12, 24, 25, 72, 168, 336]);
-    // The ten years from 2008 include a day that some time zones skipped.
+    // 2008 is one of the start years, because the ten years after it include a day that some time zones skipped.
     (
         prop::sample::select(vec![2008i16, 2027]),
         0..240i64,

@@ -1,4 +1,4 @@
-//! Builds JSON bodies, either from users' templates or from keys that may be left out.
+//! Builds JSON bodies: renders users' templates as JSON, and leaves out optional entries that are empty.
 
 use quorate_yaml::{Node, Value};
 use serde_json::Value as Json;

@@ -217,7 +217,7 @@ impl<'a> Keys<'a> {
         map
     }
 
-    /// Reads any YAML, all of whose texts are templates.
+    /// Reads a YAML value of any structure. Each text in it is parsed as a template.
     pub(super) fn json(&mut self, name: &'static str) -> Option<JsonTemplate> {
         let node = self.fields.take(name)?;
         Some(JsonTemplate::read(node, &|node, text| {

@@ -139,7 +139,8 @@ impl Receiver for Slack {
         if let Some(posted) = receipt.and_then(|receipt| serde_json::from_str::<Posted>(receipt).ok()) {
             let update = with_optional(body.clone(), json!(posted));
             let response = self.call(sending, Some("chat.update"), &update).await?;
-            // If the message can't be updated, for example because a user deleted it, a new message is posted below.
+            // If the message can't be updated, for example because a user deleted it, fall through and post a new
+            // message.
             let error = &response.json()["error"];
             if !matches!(
                 error.as_str(),

@@ -140,8 +140,8 @@ impl Notifications {
         positions
     }
 
-    /// Returns the fingerprints of the alerts that are withheld from one integration of a schedule, unless it has
-    /// already been notified of them.
+    /// Returns the fingerprints of the alerts that must not be newly reported to the integration at `position` of a
+    /// schedule. The integration still gets those of these alerts that it has already been notified of.
     pub(super) fn kept_from(&self, id: &GroupId, position: u32, context: Context<'_>) -> BTreeSet<u64> {
         if self.is_off_call(id, position, context) {
             let alerts = self

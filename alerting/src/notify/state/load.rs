@@ -10,8 +10,8 @@ use crate::notify::group::GroupId;
 
 /// The approximate memory for routing one alert to one integration. Such a combination is called a pair.
 const BYTES_PER_PAIR: usize = 512;
-/// Every this many bytes of a group's key count as the memory of one more pair. Keys are counted because a group holds
-/// several copies of its labels.
+/// The number of bytes of a group's key that are charged as much memory as one pair. Keys are charged because a group
+/// holds several copies of its labels.
 const KEY_BYTES_PER_PAIR: usize = 128;
 
 /// The resources that are needed to route some alerts.

@@ -88,7 +88,8 @@ pub(crate) fn with_standard_rules(command: &mut Command) {
     command.env_remove(RULE_FILES);
 }
 
-/// Whether the product is a Quorate cluster. This is only meant for products that can be named on the command line.
+/// Whether the product is a Quorate cluster. The result is false for a single Quorate node, which is not among the
+/// products that can be named on the command line.
 pub(crate) fn is_quorate(product: Product) -> bool {
     product.copies() > 1
 }

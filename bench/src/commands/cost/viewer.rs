@@ -71,8 +71,8 @@ pub(crate) fn view(target: &str, length: Duration) -> Result<()> {
                 Answer::Refused(_, error) => bail!("{text}: {error}"),
             }
         }
-        // Only a majority of the queries must have data, because a machine may lack some collectors, such as the
-        // pressure collector.
+        // It is enough that more than half of the queries have data, because a machine may lack some collectors, such
+        // as the pressure collector.
         ensure!(
             2 * with_data > queries.len(),
             "only {with_data} of the dashboard's {} queries have data",

@@ -144,8 +144,9 @@ fn metadata(text: &str, random: &mut Random) -> Vec<(&'static str, String)> {
     if random.percent(30) {
         fields.push(("attempt", random.below(5).to_string()));
     }
-    // A parser also extracts a label `zone` from these lines. Every such line gets the metadata field too, because Loki
-    // decides how to handle the name collision from the first line that it reads.
+    // A parser extracts a label `zone` from these lines, which collides with the metadata field `zone`. Loki decides
+    // how to handle the collision from the first line that it reads, so either all of these lines or none must have the
+    // field.
     if text.contains("zone") {
         fields.push(("zone", "sent".to_owned()));
     }

@@ -350,8 +350,8 @@ impl Generator {
             0 => self.ranked(),
             1..4 => self.of_two_vectors(),
             4..6 => {
-                // The numbers are chosen so that no sum is close enough to them for rounding errors to decide a
-                // comparison.
+                // The constants in `number` are far enough from every possible sum that a rounding error in a sum can't
+                // change the result of a comparison.
                 let operator = self.pick(&["+", "-", "*", "/", ">", "<=", "> bool", "!="]);
                 let number = self.pick(&["0.01371", "2.000137", "-1.37e2"]);
                 if self.random.percent(70) {

@@ -21,8 +21,8 @@ use crate::servers::Product;
 use generate::{Generator, Query};
 use known::{KNOWN, Known, Remedy};
 
-/// The age of the generated spans. They are this old so that Tempo answers from its blocks alone, which it does if a
-/// range ended at least 15 minutes ago. It writes a block within a minute.
+/// The age of the generated spans. They are this old so that Tempo answers from its blocks alone, which it does if the
+/// queried range ended at least 15 minutes ago. Tempo writes new spans to a block within a minute.
 const AGE_S: u64 = 3_600;
 const COMPARE: &str = "compare(";
 const VISIBLE: Duration = Duration::from_secs(300);

@@ -68,8 +68,9 @@ impl Batch {
                 end -= 1;
             }
             let mut given_ns = clock.distinct(time_ns);
-            // A node recognizes a repeated request only if at least one of its timestamps isn't a whole millisecond. So
-            // the timestamp of a request's first line is shifted if it is a whole millisecond.
+            // A node doesn't recognize a repeated request if all of its lines have the same timestamp and that
+            // timestamp is a whole millisecond. To rule that out, the first line of a request never gets a whole
+            // millisecond.
             while self.lines == 0 && given_ns.is_multiple_of(1_000_000) {
                 given_ns = clock.distinct(time_ns);
             }

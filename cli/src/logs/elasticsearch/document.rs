@@ -33,8 +33,9 @@ pub(super) fn time_of(line: &LogLine) -> anyhow::Result<Timestamp> {
     Ok(Timestamp::from_nanosecond(line.time_ns.into())?)
 }
 
-/// Returns the JSON document of a line. Every value is a string, and no name has a dot, which would make it a path into
-/// an object. The reason is that an index refuses a document in which a field has another type than before.
+/// Returns the JSON document of a line. An index refuses a document in which a field has another type than in earlier
+/// documents. So every value is a string, and dots in label names are replaced, because a dot would turn the part
+/// before it into an object.
 pub(super) fn source(line: &LogLine) -> anyhow::Result<String> {
     let mut labels = BTreeMap::new();
     for label in [&line.labels, &line.metadata, &line.parsed].into_iter().flatten() {

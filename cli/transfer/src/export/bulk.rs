@@ -88,8 +88,8 @@ enum Reply {
 pub struct BulkReceiver {
     endpoint: Endpoint,
     max_attempts: Option<u32>,
-    /// Whether connection errors are retried. It becomes true with the first response, or is true from the start with
-    /// `never_gives_up`. Before the first response, a connection error more likely means a wrong URL.
+    /// Whether connection errors are retried. They are retried only after the server has responded once, because until
+    /// then a connection error more likely means a wrong URL. With `never_gives_up`, they are retried from the start.
     known: bool,
     /// The current size limit of a request. It shrinks when the server refuses a request as too large.
     request_bytes: usize,

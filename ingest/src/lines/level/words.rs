@@ -125,7 +125,7 @@ impl WordInContext<'_> {
         // Capitals don't mark a level if the word ends an exclamation or a question, as in `DON'T PANIC!`.
         let ends_sentence = !self.is_first && matches!(self.after, [b'!' | b'?', ..]);
         let is_capitals = self.word.iter().all(u8::is_ascii_uppercase) && !ends_sentence;
-        // A first word that a colon follows marks a level, as in `error: …`. That doesn't apply after an opening
+        // The first word marks a level if a colon follows it, as in `error: …`. That doesn't apply after an opening
         // bracket, because in `[trace:4bf9]` the word is the name of a field.
         let is_first = self.is_first && !self.before.ends_with(b"[");
         let is_prefix = is_first && matches!(self.after, [b':' | b'\t' | ESCAPE, ..]);

@@ -44,8 +44,8 @@ pub(super) fn is_copy(met: &Met, original: &Followed) -> io::Result<bool> {
     original.with_file(|file| content::is_prefix(&copy, file))
 }
 
-/// Checks whether `original` was truncated, and marks it as lost if so. Call this after [`is_copy`] and not before.
-/// Then, if a truncation made `is_copy` return false, this check is sure to detect that truncation.
+/// Checks whether `original` was truncated, and marks it as lost if so. Call this after [`is_copy`]: a truncation can
+/// make `is_copy` return false for a real copy, and only a later check is sure to detect that truncation.
 pub(super) fn verify(original: &mut Followed, now: Instant) -> io::Result<()> {
     if original.lost.is_some() && original.handle.is_none() {
         return Ok(());

@@ -38,9 +38,9 @@ const BUFFER_UNIT_BYTES: u64 = 512;
 /// How long an unterminated line is held back if the rest of it seems to be in the writer's buffer. The wait is
 /// limited, because the file size may be a multiple of the buffer size by coincidence, or the writer may have died.
 const BUFFER_TIMEOUT: Duration = Duration::from_hours(1);
-/// The name of the metadata field that says where a line's stored time comes from. It is added to a line whose own time
-/// can't be parsed, if the line is part of a backlog, which is content that was written before the agent caught up with
-/// the file.
+/// The name of the metadata field that says where a line's stored time comes from. A line gets this field if its own
+/// time can't be parsed and it is part of a backlog. A backlog is content that was written before the agent caught up
+/// with the file.
 const TIME_FROM: &str = "time_from";
 
 /// The state that a file shares with the files that were rotated from its path.
@@ -278,8 +278,8 @@ impl Followed {
         }
         let stamp = Stamp::of(&metadata);
         if self.seen.is_none_or(|(seen, ..)| seen != stamp) {
-            // The modification time is used only when the file is first seen, because the clock of a file server may be
-            // wrong.
+            // The modification time gives the file's age only when the file is first seen. Later changes are timed with
+            // the agent's own clock, because the clock of a file server may be wrong.
             let age = self.seen.map_or_else(|| age(&metadata), |_| Duration::ZERO);
             self.seen = Some((stamp, now, age));
             self.finished = None;

@@ -405,7 +405,8 @@ impl<'a> Files<'a> {
         }
         let mut is_copy = met.relative.is_some() && met.metadata.len() == 0;
         for id in family {
-            // Skip files that can't be read. None of their lines were sent, so reading a copy causes no duplicates.
+            // Skip followed files that can't be read. None of their lines were sent, so reading `met` causes no
+            // duplicates even if it is a copy of one of them.
             let Some(file) = self.files.get_mut(id).filter(|file| file.refusal.is_none()) else {
                 continue;
             };

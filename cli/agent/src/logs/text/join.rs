@@ -22,8 +22,8 @@ const MAX_INTERLEAVED_BYTES: usize = 64 << 10;
 pub(in crate::logs) enum Flush {
     /// The last line is held back in case a continuation follows.
     Nothing,
-    /// Only a line that lacks its line ending, or the last of the parts into which a container runtime split it, is
-    /// held back.
+    /// A line is held back only if it is incomplete: it lacks its line ending, or a container runtime has split it and
+    /// its last part is missing.
     Ended,
     /// Like `Ended`, but a line that fills the whole chunk is emitted too, except for an incomplete character at its
     /// end. A line that a container runtime has split is also emitted, even if its last part is missing.

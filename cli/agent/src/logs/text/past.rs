@@ -110,10 +110,10 @@ impl Past {
             .caught_up_ns
             .map(|caught_up_ns| caught_up_ns.min(self.stated_ns.unwrap_or(u64::MAX)));
         let earliest_ns = latest_ns.unwrap_or(0).saturating_sub(MAX_DISORDER_NS);
-        // While a program is writing to the file, a timestamp is implausible if it looks like the current time in
-        // another zone, unless the previous timestamp was late. A program is assumed to be writing if the file has been
-        // read to its end before. Right after a rotation or a restart, the file hasn't been read to its end yet. So a
-        // program is also assumed to be writing if this line is much older than the last accepted timestamp.
+        // A timestamp that looks like the current time in another zone is implausible if a program is writing to the
+        // file right now (`is_live`), unless the previous timestamp was late. A program is assumed to be writing if the
+        // file has been read to its end before. That is not yet the case right after a rotation or a restart, so a line
+        // that is much older than the last accepted timestamp (`goes_back`) also counts as live.
         let goes_back = self
             .stated_ns
             .is_some_and(|stated_ns| stated_ns > guess.time_ns + MAX_DISORDER_NS / 2);
