@@ -197,7 +197,8 @@ struct LabelRun {
 impl LabelRun {
     #[inline(always)]
     fn extend(&mut self, msg: &[u8], field: Range<usize>, gathered: &mut Vec<u8>) {
-        // This needs no check of `gathered_from`: after a gap, no later field can start where `in_request` ends.
+        // There is no need to check `gathered_from` first. It is set only after a gap between two label fields, and no
+        // field after that gap can start where `in_request` ends.
         if self.in_request.end == field.start {
             self.in_request.end = field.end;
         } else if self.in_request.is_empty() {

@@ -19,8 +19,8 @@ pub const GROUPS: RangeInclusive<u32> = 0x2_0040..=0x2_0042;
 pub const PUSH: &str = "/loki/api/v1/push";
 /// In each round, the trace at this position has lines that are identical within each request.
 pub const PAIRED: u8 = 2;
-/// In each round, the trace at this position has lines that are all identical. That trace has its own stream, so
-/// different requests often send a Raft group parts with exactly the same lines.
+/// In each round, the trace at this position has lines that are all identical. That trace has its own stream, so a Raft
+/// group often gets parts with exactly the same lines from different requests.
 pub const SHARED: u8 = 3;
 const FIRST_ROUND_S: u64 = 1_000_000_000;
 /// The time between two rounds. Each round falls into another minute, which may move its streams to other groups.

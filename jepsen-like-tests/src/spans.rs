@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 
 /// The tenant whose spans have to be counted exactly once.
 pub const COUNTED: &str = "spans";
-/// The tenant whose traces are deleted. It is separate from `COUNTED` because a deletion makes the cluster forget which
-/// requests of a tenant it has seen.
+/// The tenant whose traces are deleted. It is separate from `COUNTED`, because a deletion makes the cluster forget
+/// which requests of a tenant it has seen. A request that is resent afterwards would be counted again.
 pub const DELETED: &str = "deleted-spans";
 /// The tenant of each writer.
 pub const WRITERS: [&str; 3] = [COUNTED, COUNTED, DELETED];

@@ -107,9 +107,9 @@ impl Reader<'_> {
                 }
             }
         }
-        // For OTLP, Loki takes the service name from the first attribute of the resource that is in `SERVICE_LABELS`,
-        // whatever its position in that list. An explicit `service_name` still wins, because it comes later in `labels`
-        // than the label that is inserted here.
+        // For OTLP, Loki takes the service name from the first of the resource's attributes that `SERVICE_LABELS`
+        // lists. The order of `SERVICE_LABELS` doesn't matter. The label is inserted at the front of `labels`, so an
+        // explicit `service_name` comes later and overrides it.
         let is_service = |(name, value): &&Label| SERVICE_LABELS.contains(&&**name) && !value.is_empty();
         if let Some((_, service)) = labels.iter().find(is_service) {
             labels.insert(0, (SERVICE_NAME.into(), service.clone()));

@@ -12,7 +12,8 @@ const MAX_SHOWN_BYTES: usize = 128;
 pub(super) enum Time {
     /// Nanoseconds since the Unix epoch.
     Own(u64),
-    /// A time that is used only if it is plausible for a line that was written at `earliest_ns` or later.
+    /// A time that is used only if it is plausible. A time before `earliest_ns` is implausible, and so is one that is
+    /// too far after the line's arrival.
     Guessed {
         guess: Guess,
         earliest_ns: u64,
@@ -109,7 +110,7 @@ fn date_ns(text: &str) -> Option<i128> {
 }
 
 /// Tracks whether the timestamps in a request are specific enough to distinguish it from a later request with the same
-/// texts. An identical request is treated as a resend only if they are.
+/// texts. Only with such timestamps is a second, identical request treated as a resend.
 #[derive(Default)]
 pub(super) struct StatedTimes {
     first_ns: Option<u64>,

@@ -285,8 +285,9 @@ pub(super) fn records<'a, 's>(
     };
     let trimmed = body.trim_ascii_start();
     let first_line = trimmed.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    // A bare word is an unquoted `NaN` or `Infinity`. If the error is such a word, and the first line is an incomplete
-    // value, the body is one value that spans several lines. So don't read it line by line.
+    // The body isn't one valid value, so it may have a record on each line. But if the parser stopped at an unquoted
+    // `NaN` or `Infinity`, and the first line is an incomplete value, then the body is one value that spans several
+    // lines. Such a body must not be read line by line.
     let is_spread =
         bare_word(body, &error).is_some() && Json::read(first_line).is_err_and(|error| error.is_eof());
     if trimmed.starts_with(b"[") || is_spread {

@@ -209,8 +209,8 @@ impl Batches {
     fn some_series(&mut self, tenant: usize) -> Series {
         let tenants = TENANTS.len() as u32;
         let number = if self.random.permille(60) {
-            // Clients take their new series from four separate ranges, by client number. They still read each other's
-            // series.
+            // The client's number selects one of four separate ranges, from which the client takes its new series.
+            // Reads are not limited to that range, so clients still read each other's series.
             self.new_series += 1;
             let first = 100 + self.client as u32 % 4 * 900;
             first + self.new_series % 900

@@ -184,8 +184,8 @@ async fn lease_trap(world: &Arc<World>, first: Duration) {
     world.hub.cut(&to_candidate);
     R::sleep(first).await;
     world.hub.set_conditions(QUICK);
-    // The candidate's next vote request has to reach the other followers just after their restart. If it came later,
-    // the leader's lease would have expired.
+    // Wait for the candidate's next vote request, and restart the other followers while it is in flight. The request
+    // has to reach them just after their restart. If it came later, the leader's lease would have expired.
     let _ = R::timeout(REQUEST_WITHIN, world.hub.until_control(candidate, others[0])).await;
     let to_others: Vec<_> = others.iter().flat_map(|other| both(leader, *other)).collect();
     world.hub.cut(&to_others);

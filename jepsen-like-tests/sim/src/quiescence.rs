@@ -315,7 +315,8 @@ impl Idle {
         let links = self.links(&self.followers[..1], Lost::Both);
         hub.cut(&links);
         let written = self.write().await;
-        // Sleep for the whole duration of the fault. The group may go quiet before the follower counts as absent.
+        // Sleep for all of `ABSENT_WITHIN`. Waiting until the group is quiet wouldn't be enough, because the group may
+        // go quiet before the follower counts as absent.
         R::sleep(ABSENT_WITHIN).await;
         let own_heartbeats = || hub.messages(|all| all.sent(|kind| kind == HEARTBEAT));
         let before = own_heartbeats();

@@ -9,7 +9,8 @@ use quorate_raft_log::{DeviceOp, LogPosition, RecoveredLog, ReplicaId};
 struct Extent {
     /// The newest entry of its log.
     last: Option<LogPosition>,
-    /// The index up to which flushed data or a snapshot replaces the replica's log.
+    /// The index up to which the replica's flushed data or a snapshot covers the entries, so that its log needn't have
+    /// them.
     covered: Option<u64>,
 }
 
@@ -34,9 +35,9 @@ pub struct Replication {
 }
 
 impl Replication {
-    /// Records that a replica has applied a membership. In a joint membership only the new voters count. The leader
-    /// switches to the membership of the new voters alone as soon as the joint membership is committed, and then no
-    /// longer needs the old voters.
+    /// Records that a replica has applied a membership. In a joint membership only the new voters count. The reason is
+    /// that the leader leaves the joint membership as soon as it is committed, and from then on no longer needs the old
+    /// voters.
     pub fn membership(&mut self, index: u64, mut voter_sets: Vec<Vec<ReplicaId>>) {
         if self.voters.as_ref().is_none_or(|(known, _)| *known < index) {
             self.voters = voter_sets.pop().map(|voters| (index, voters));

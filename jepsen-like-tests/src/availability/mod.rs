@@ -31,8 +31,8 @@ use crate::testbed::{Testbed, TestbedOptions, Wire};
 use crate::workload::services::{Brokers, Services};
 use crate::{nemesis, readback, workload};
 
-/// The shortest duration of a fault that is worth checking. A request that is sent up to two seconds after `RECOVERY`
-/// has ended still has the whole `MAX_DELAY` within the fault, so a hang is detected.
+/// The shortest duration of a fault that is worth checking. If a request is sent in the first two seconds after
+/// `RECOVERY`, the fault lasts at least `MAX_DELAY` longer, which is enough to detect that the request hangs.
 pub const MIN_HOLD: Duration = RECOVERY
     .saturating_add(MAX_DELAY)
     .saturating_add(Duration::from_secs(2));

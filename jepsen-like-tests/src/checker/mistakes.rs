@@ -231,8 +231,8 @@ mod tests {
     use super::*;
     use crate::values::Batch;
 
-    /// The times at which a disk image is taken, which is after the first batch, and restored, which is after the
-    /// second batch.
+    /// A disk image is taken at `IMAGE_US`, after the first batch. It is restored at `RESTORED_US`, after the second
+    /// batch.
     const IMAGE_US: u64 = 2_500;
     const RESTORED_US: u64 = 4_500;
 

@@ -62,8 +62,8 @@ fn check_owners(history: &[Operation], copy: &BTreeMap<u32, &GroupSum>) -> Optio
     let mut kept = None;
     let mut of_spans = (0, 0);
     let mut of_services = (0, 0);
-    // Use only the result of the node that was read last. Other checks compare the results of all nodes with the same
-    // expected samples.
+    // Use only the result of the node that was read last. One node is enough, because other checks already compare each
+    // node's result with the same expected samples.
     for operation in history {
         match &operation.action {
             Action::Found(found) => {

@@ -228,8 +228,9 @@ impl WriterChecker<'_> {
                 sent.push(bits);
             }
         }
-        // These samples match no batch. Each is a repeat if a batch's sample is there too. Otherwise it was altered or
-        // invented.
+        // The samples in `others` match no batch. If a batch's sample is stored at this timestamp too, each of them is
+        // a repeat. Otherwise it is an altered sample if a batch that wasn't refused has this timestamp, and an
+        // invented sample if none has.
         for bits in others {
             let entry = self.entry(series, timestamp_ms, *bits);
             let violation = match (there.is_empty(), sent.first()) {

@@ -57,7 +57,8 @@ fn check_order(history: &[Operation], outcomes: &Outcomes) -> Vec<Violation> {
         let Action::Write { batch, receipts, .. } = &operation.action else {
             continue;
         };
-        // Which attempt an acknowledgement answers isn't known, and every attempt came after the first.
+        // Use the time at which the batch was first sent. It isn't known which attempt an acknowledgement answers, but
+        // no attempt was sent before that time.
         let sent_us = outcomes.find(batch).map_or(0, |known| known.sent_us);
         for receipt in receipts.iter().filter(|_| operation.stage == Stage::Ok) {
             if let Some((index, term)) = highest.before(receipt.shard, sent_us)

@@ -90,8 +90,8 @@ pub enum RecordCall {
     Followed(Vec<FoundTrace>),
     /// A search of spans.
     Search(Moment, SpanSearch),
-    /// The number of calls that the span metrics of the tenant [`crate::spans::COUNTED`] count for each part of the
-    /// traces. It is read after a read of the same node with `Moment::is_settled` set.
+    /// For each part of the traces, the number of calls that the span metrics of the tenant [`crate::spans::COUNTED`]
+    /// have counted. The metrics are read after the same node has answered a read with `Moment::is_settled` set.
     Calls(Vec<u64>),
     /// The size of the span metrics in the shards, including the hidden series of their deltas.
     MetricsSize {

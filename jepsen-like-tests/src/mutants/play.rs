@@ -181,9 +181,9 @@ async fn deaf_leader(stage: &Stage) -> Result<()> {
     stage.acknowledged(150).await
 }
 
-/// Writes one probe at a time, and reads from the nodes in turn meanwhile. There is no other load. The bug needs a
-/// follower that has applied more than its leader. But it also makes replicas apply slowly, so under load the followers
-/// would always lag.
+/// Writes one probe at a time, and reads from the nodes in turn meanwhile. There is no other load. The planted bug
+/// shows only if a follower has applied more than its leader. But the bug also makes replicas apply slowly, so under
+/// load the followers would always lag behind the leader.
 async fn reads_in_turn(stage: &Stage) -> Result<()> {
     for number in 0..80 {
         let reads = async {

@@ -123,7 +123,8 @@ const SIMULATED: [Simulated; 31] = [
 const NETWORK_BUGS: [Simulated; 11] = [
     // AVL-1: distant voters use the same election timeouts as nearby voters, and so split the vote again and again.
     bug("campaigns_collide", &["unavailable"]),
-    // AVL-1: a leader without a quorum keeps sending heartbeats, so the follower that gets them votes for nobody.
+    // AVL-1: a leader without a quorum keeps sending heartbeats, so a follower that still gets them refuses to vote for
+    // a new leader.
     bug("heartbeats_without_quorum", &["unavailable"]),
     // AVL-1: the response to a heartbeat counts only within the heartbeat interval.
     bug("late_heartbeat_ignored", &["unavailable", "leader_unseated"]),

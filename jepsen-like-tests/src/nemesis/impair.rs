@@ -176,7 +176,8 @@ fn apply(impairment: Impairment, context: &FaultContext<'_>) -> Result<()> {
             let others = context.others(&[node]);
             let peers: Vec<Peer> = others.iter().copied().map(Peer::Node).collect();
             testbed.cap_rate(node, &peers, kbit_per_s)?;
-            // Only a sender can queue packets, so each sender gets an equal share of the node's inbound bandwidth.
+            // A rate can be limited only at the sender. So to limit the node's inbound bandwidth, limit each other node
+            // to an equal share of it.
             let share = kbit_per_s / u32::try_from(others.len().max(1))?;
             let mut others = others.into_iter();
             others.try_for_each(|other| testbed.cap_rate(other, &[Peer::Node(node)], share))

@@ -11,8 +11,8 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::mixes::Mix;
 use crate::history::FaultKind;
 
-/// The duration of a lasting fault, which is one during which availability is checked, in milliseconds. It covers the
-/// recovery period, plus more time than a request may take.
+/// The duration of a lasting fault, in milliseconds. Availability is checked during such a fault, so it lasts for the
+/// recovery period, and then for longer than a request may take.
 const LASTING_MS: RangeInclusive<u64> = 22_000..=28_000;
 
 /// The maximum number of retries for a kind of fault that has had no effect.

@@ -19,8 +19,8 @@ const KBIT_PER_S: std::ops::RangeInclusive<u32> = 1_000..=20_000;
 const RESET_MS: std::ops::RangeInclusive<u64> = 10..=100;
 const ALIVE_MS: std::ops::RangeInclusive<u64> = 100..=1_500;
 
-/// Picks a leader, and the peers to which its traffic is affected: one of the other nodes, all other nodes, or all
-/// peers including clients.
+/// Picks a leader and some peers. The fault affects the traffic from that leader to those peers. The peers are one of
+/// the other nodes, all other nodes, or all other nodes and the clients.
 fn link(context: &FaultContext<'_>, rng: &mut StdRng) -> (u64, Vec<Peer>) {
     let victim = context.some_leader(rng);
     let mut others: Vec<Peer> = context.others(&[victim]).into_iter().map(Peer::Node).collect();

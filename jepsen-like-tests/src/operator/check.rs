@@ -64,9 +64,9 @@ pub(super) fn check_and_repair(
         ended.contains(id) || has_yielded(&waiting) || (!serving.is_empty() && !serving.contains(id))
     };
     let mut out: Vec<u64> = mistake.may_stop.iter().copied().filter(is_out).collect();
-    // Sort the node with the only copy last, so that it gets the empty disk. Two nodes with old data may have found
-    // each other a moment before that node started. It then can't work with them, even if its data is accepted with
-    // `accept-rollback`.
+    // Sort the node with the only copy last, so that `repair` gives it the empty disk. That node may have started a
+    // moment after the two nodes with old data had found each other. In that case it can't work with those nodes, even
+    // if its data is accepted with `accept-rollback`.
     out.sort_by_key(|id| stage.logged(*id).is_ok_and(|log| log.contains(ONLY_COPY)));
     if out.len() > 1 && !mistake.is_rollback {
         // Skip the repair. A majority has lost files and has reported that, and only a backup would help.

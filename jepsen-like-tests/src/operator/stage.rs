@@ -242,8 +242,9 @@ impl Stage {
         Ok(())
     }
 
-    /// Creates new series, so that if two replicas have diverged, they give the same id to different series. Then waits
-    /// until every shard has acknowledged some more writes. Gives up at once if a node exits.
+    /// Creates new series, and then waits until every shard has acknowledged some more writes. Gives up at once if a
+    /// node exits. The new series make a divergence visible, because replicas that have diverged give the same id to
+    /// different series.
     pub(super) fn write_for_a_while(&mut self) -> Result<()> {
         self.write_unless(|stage| !stage.ended().is_empty())
     }

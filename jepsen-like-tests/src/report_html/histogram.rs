@@ -18,7 +18,7 @@ const BARS: usize = 31;
 struct Bars {
     width_ms: f64,
     counts: Vec<u64>,
-    /// The number of times that are beyond the last bar.
+    /// How many failover times are too long for the bars in `counts`.
     longer: u64,
 }
 

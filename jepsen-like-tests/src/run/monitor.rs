@@ -70,8 +70,8 @@ pub(super) fn processes(context: &FaultContext<'_>, stop: &AtomicBool) -> Vec<St
     troubles
 }
 
-/// Whether a node has ended by itself. The order of the two checks matters, because a fault marks a node as down before
-/// it stops the process.
+/// Whether a node has ended by itself. The process has to be checked first. A fault marks a node as down before it
+/// stops the process, so if a fault has stopped the process, the second check is sure to see the mark.
 fn has_ended(context: &FaultContext<'_>, id: u64) -> bool {
     !context.testbed.is_running(id) && !context.is_down_on_purpose(id)
 }

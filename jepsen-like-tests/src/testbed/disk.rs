@@ -14,7 +14,8 @@ use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use super::Medium;
 use crate::{command, wait};
 
-/// The mount options. Without `noauto_da_alloc`, ext4 protects programs that rename a file without having synced it.
+/// The mount options. Without `noauto_da_alloc`, ext4 writes out a file that replaces another by a rename, which would
+/// hide that a program forgot to sync the file.
 const OPTIONS: &CStr = c"noauto_da_alloc";
 /// How long to retry a mount or an unmount. A process that was just killed may hold its files for a moment.
 const UNMOUNT: Duration = Duration::from_secs(20);

@@ -104,7 +104,7 @@ impl Testbed {
         let hosts = self.hosts(ids)?;
         let mut states: Vec<_> = hosts.iter().map(|host| (host.id, host.lock())).collect();
         // First pause all processes, and wait until none is inside a system call. Otherwise a node could tell another
-        // node about data that is about to be lost. Also, a sync that runs while the file system is shut down may
+        // node about data that is about to be lost. Also, a sync that overlaps the shutdown of the file system may
         // report success.
         for (id, state) in &mut states {
             if state.running_pid(*id).is_ok() {

@@ -14,7 +14,8 @@ use super::send::{MAX_IN_FLIGHT, Target, send};
 use crate::history::Recorder;
 use crate::values::{Batch, Kind};
 
-/// The maximum delay of a late sample. The cluster accepts up to half an hour before the series' newest sample.
+/// The maximum delay of a late sample. The cluster accepts a sample that is up to half an hour older than the newest
+/// sample of its series.
 const LATEST_MS: i64 = 20 * 60 * 1_000;
 
 /// A writer's batches, one after another.

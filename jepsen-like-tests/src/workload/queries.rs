@@ -121,7 +121,8 @@ impl QueryGenerator {
         let job = || is("job", kind.job().to_owned());
         let shape = match (form, kind) {
             (Form::Sum, _) => self.rng.random_range(0..3),
-            // The other combinations of matchers would select too many series of the bulk load.
+            // For the bulk load, use only the shapes 3 to 5, because the other shapes would select too many of its
+            // series.
             (_, Kind::Load) => self.rng.random_range(3..6),
             _ => self.rng.random_range(0..10),
         };

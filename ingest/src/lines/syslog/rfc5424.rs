@@ -21,8 +21,8 @@ pub(super) fn parse<'a>(text: &'a [u8], times: &Times<'_>) -> Option<Message<'a>
         let is_over = rest.is_empty();
         (part, rest) = word(rest);
         match part {
-            // Fail only if the header has ended. An empty part is not an error, because rsyslog writes one for a
-            // message without a tag.
+            // Fail only if the message ends before this part of the header. An empty part is not an error, because
+            // rsyslog writes one for a message without a tag.
             _ if is_over => None,
             b"-" => Some(&b""[..]),
             _ => Some(part),

@@ -114,8 +114,9 @@ impl<'a> Times<'a> {
         Some((time.into_guess(is_utc, earliest_ns), rest))
     }
 
-    /// Returns the earliest plausible time of a message. A clock that was never set starts in the first hour of some
-    /// year. If the time may come from such a clock, it is trusted only if it is close to the arrival.
+    /// Returns the earliest plausible time of a message. `may_be_unset` says that the time may come from a clock that
+    /// was never set, which starts in the first hour of some year. Such a time is trusted only if it is close to the
+    /// arrival.
     fn earliest_ns(&self, may_be_unset: bool, has_year: bool) -> u64 {
         let now_ns = u64::try_from(self.now.as_nanosecond()).unwrap_or(0);
         match (may_be_unset, has_year) {

@@ -21,7 +21,8 @@ pub(super) struct SimulatedLines;
 fn line(number: u64) -> Line {
     let stream = LineStream::new(vec![(SERVICE_NAME.into(), name_of(number).into())], Vec::new());
     let shade = shade_of(number).map_or("plain", |shade| WORDS[shade as usize]);
-    // Spell the record's number in letters. That makes the value vary, so that row groups store it as a string.
+    // Spell the record's number in letters. The letters make the value of the field `is` differ from line to line, so
+    // row groups store that value in their dictionary of strings.
     let digits = number.to_string().into_bytes().into_iter();
     let letters = String::from_iter(digits.map(|digit| char::from(digit - b'0' + b'k')));
     Line {

@@ -123,8 +123,8 @@ pub async fn compactions(world: Weak<World>, node: Address, store: Arc<Store>, m
         R::sleep(Duration::from_millis(random.between(10, max_pause_ms))).await;
         let Some(world) = world.upgrade() else { return };
         let lots = RefCell::new(&mut random);
-        // Simulate another thread: whenever the compaction checks whether to stop, it may be stopped, or a flush may
-        // run first.
+        // Simulate what another thread could do during the compaction. Whenever the compaction calls `stop`, there is a
+        // small chance that it has to stop, or that a flush runs before it continues.
         let stop = || match lots.borrow_mut().below(200) {
             0 => true,
             1..4 => store.flush().is_err_and(|error| {

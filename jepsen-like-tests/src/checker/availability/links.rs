@@ -110,8 +110,8 @@ impl Links<'_> {
         !self.0.contains(&Impairment::NoClients(node)) && !self.0.contains(&Impairment::Down(node))
     }
 
-    /// Whether any link of a node is flapping, lossy or narrow. Such a link changes its state all the time, so the node
-    /// learns of each outage only after it has begun.
+    /// Whether any link of a node is flapping, lossy or narrow. Such a link changes its state all the time, so a
+    /// request may fail before the node has noticed the outage.
     pub(super) fn is_unsteady(self, node: u64) -> bool {
         self.0.iter().any(|impairment| match impairment {
             Impairment::Flapping(link) => link.touches(node),

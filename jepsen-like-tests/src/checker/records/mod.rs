@@ -252,8 +252,7 @@ impl Reading<'_> {
         )
     }
 
-    /// Checks the traces that a read has returned. A record that has to be there and is absent breaks the rule
-    /// `missing`.
+    /// Checks the traces that a read has returned. `missing` is the rule to report if a required record is absent.
     fn check_traces(&self, traces: &[FoundTrace], missing: Rule) -> Vec<Violation> {
         traces
             .iter()

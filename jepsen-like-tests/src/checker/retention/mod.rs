@@ -106,9 +106,9 @@ impl Reading<'_> {
         self.orders.written.iter().filter_map(is_missing)
     }
 
-    /// Whether this sample may have been overridden by an archived sample with the same timestamp, which the read
-    /// returned instead. An import is not compared with the archive, so the write is acknowledged although reads return
-    /// the earlier sample.
+    /// Whether this sample may be hidden by an archived sample with the same timestamp, which the read returned
+    /// instead. An import isn't checked for conflicts with the archive. So the import is acknowledged, although reads
+    /// keep returning the archived sample.
     fn yields_to_archived(&self, sample: Sample, written: Time, found: &BTreeSet<&Sample>) -> bool {
         let [lowest, highest] = [0, u64::MAX].map(|bits| Sample { bits, ..sample });
         let rivals = found.range::<Sample, _>(lowest..=highest);

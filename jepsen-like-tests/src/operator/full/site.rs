@@ -25,8 +25,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const EXAMPLE_ADDRESS: &str = "127.0.0.1:7400";
 /// The data directory in the examples of the manual.
 const EXAMPLE_DIRECTORY: &str = "/var/lib/quorate";
-/// The flag for the configuration file in the examples of the manual. It is removed, and the shell's variables replace
-/// the file.
+/// The flag for the configuration file in the examples of the manual. It is removed from a command before the command
+/// runs, because environment variables provide the configuration instead.
 const EXAMPLE_CONFIG: &str = " --config /etc/quorate/quorate.yaml";
 
 const SETTINGS: [(&str, &str); 6] = [

@@ -99,8 +99,8 @@ impl Writer {
         ];
         // Some requests are sent with `only_missing`. Like `_bulk` requests with ids, such requests have no fingerprint
         // for deduplication, so a delayed attempt would undo a deletion. The tenant with deletions therefore doesn't
-        // use the option. Also, only the first request of a round can use the option, because later requests repeat
-        // some lines of the first.
+        // use the option. Also, only the first request of a round can use it. Later requests have some lines that are
+        // equal to lines of the first, and the option would drop those as already stored.
         let is_first = u32::from(request.part) == request.round % u32::from(PARTS);
         let is_compared = self.signal == Signal::Lines && is_first && tenant_of(request.writer) != DELETED;
         let path = format!("{path}{}", if is_compared { "?only_missing=true" } else { "" });

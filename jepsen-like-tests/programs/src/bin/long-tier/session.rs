@@ -45,8 +45,8 @@ pub(crate) fn execute(step: &Step, log: &Path, stop: &AtomicBool) -> Result<Outc
 
 fn await_outcome(leader: &mut Process, limit: Duration, stop: &AtomicBool) -> Result<Outcome> {
     let deadline = Instant::now() + limit;
-    // The closure itself ends the wait at the deadline, before `wait::until` times out. The reason is that exceeding
-    // the limit is an outcome of the step, and not an error of the runner.
+    // Exceeding the limit is an outcome of the step, and not an error of the runner. So the closure returns that
+    // outcome at the deadline, before `wait::until` times out.
     wait::until("the end of the step", limit + GRACE, || {
         let outcome = match leader.try_wait()? {
             Some(status) if status.success() => Outcome::Passed,

@@ -173,8 +173,8 @@ impl Tier {
     }
 
     fn upgrade(&self) -> Result<Step> {
-        // The step runs alone, because no request may fail or time out between the restarts, and that could happen on a
-        // busy machine.
+        // The step runs alone. The test allows no request to fail or time out between the restarts, and on a busy
+        // machine a request could do so.
         let step = |first: &str, second: &str| {
             Step::new("upgrade", make(["upgrade", first, second], ""), LIMIT).of_kind(Kind::Exclusive)
         };
@@ -268,8 +268,8 @@ impl Tier {
         let mut steps = Vec::new();
         let mut seen = BTreeSet::new();
         for mut bugs in suites {
-            // Keep each bug only in the first list that has it. `--only` already runs a bug once for every list in
-            // `suites` that has it.
+            // Keep each bug only in the first suite that lists it. One step for the bug is enough, because
+            // `mutants --only` runs the bug in every suite that lists it.
             bugs.names.retain(|name| seen.insert(*name));
             for (number, names) in (1..).zip(bugs.names.chunks(bugs.per_step)) {
                 steps.push(
