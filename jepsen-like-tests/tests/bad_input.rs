@@ -585,8 +585,9 @@ fn out_of_order(tester: &Tester, now_ms: i64) -> Result<()> {
         )])
     };
     let before = tester.rejected("out_of_order")?;
-    // Samples that are in order are accepted at any age. The cases after the third are out of order: just within the
-    // window of 30 minutes, just beyond it, well within it, and a repetition of a stored sample.
+    // The first three samples are in order, so they are accepted at any age. The other four are out of order: just
+    // within the out-of-order window of 30 minutes, just beyond it, well within it, and a repetition of a stored
+    // sample.
     for (minutes, status) in [
         (600, 204),
         (60, 204),

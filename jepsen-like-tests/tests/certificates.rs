@@ -122,9 +122,9 @@ async fn certificates_and_authority_are_replaced_under_load() -> Result<()> {
     let trust = |authorities: &str| {
         (1..=3).try_for_each(|id| cluster.replace(&format!("live/node-{id}/ca.crt"), authorities))
     };
-    // The senders use the new administrator's certificate from the start. The old administrator now trusts only the new
-    // authority. So it can connect only after a node has read its new certificate, and only until the node stops
-    // trusting the old authority.
+    // The senders use the new administrator's certificate from the start. The old administrator keeps its old
+    // certificate, but now trusts only the new authority. So the old administrator can connect to a node only after the
+    // node has loaded its own new certificate, and only until the node stops trusting the old authority.
     cluster.replace("new/admin/ca.crt", &both)?;
     cluster.replace("live/admin/ca.crt", &new)?;
     trust(&both)?;

@@ -18,8 +18,9 @@ use crate::wait;
 
 /// How long a page takes to load. Pages are slow, so that many are in flight when a shard changes its leader.
 const PAGE_TAKES: Duration = Duration::from_millis(1_500);
-/// How long a steady target's page takes to load. It is shorter than `PAGE_TAKES`, because a scrape waits for other
-/// scrapes only in the first third of its cycle.
+/// How long a steady target's page takes to load. A node delays the write of a scrape, to replicate it together with
+/// other scrapes, only within the first third of the cycle. This time is shorter than `PAGE_TAKES` to leave room for
+/// that delay.
 const STEADY_PAGE_TAKES: Duration = Duration::from_millis(1_000);
 const STALE_NAN_BITS: u64 = 0x7ff0_0000_0000_0002;
 /// How long the cluster may take to start scraping all targets, or to stop scraping them.

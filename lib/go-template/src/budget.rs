@@ -26,8 +26,8 @@ const VALUE_BYTES: usize = 128;
 const MAP_BYTES: usize = 544;
 /// The size in bytes of a map entry without the text of its name, assuming that the B-tree's nodes are half full.
 const ENTRY_BYTES: usize = 96;
-/// The margin between sweeps. A *sweep* subtracts the values that have been dropped from the counted bytes. The next
-/// sweep happens when the counted bytes exceed twice their amount after the last sweep plus this margin, or earlier if
+/// The margin between sweeps. The bytes of a dropped value stay counted until a *sweep* subtracts them. If `n` bytes
+/// are still counted after a sweep, the next sweep happens when the count exceeds `2 * n + SWEEP_BYTES`, or earlier if
 /// the memory limit is reached.
 const SWEEP_BYTES: usize = 256 << 10;
 

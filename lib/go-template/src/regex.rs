@@ -35,8 +35,9 @@ const POSITIONS_A_BYTE: usize = 8;
 /// With some expressions, each match can make the search read the rest of the text again. A replacement with such an
 /// expression is charged one additional pass for every this many bytes of text.
 const BYTES_A_RESTART: usize = 32;
-/// If the replacements can't add more than this many bytes to a text, they are charged for the worst case, in which the
-/// expression matches everywhere. Otherwise the matches are counted first.
+/// The threshold for counting matches. `replace_all` first assumes the worst case, in which the expression matches
+/// everywhere. If the replacements would then have at most this many bytes, it charges for that worst case. Otherwise
+/// it counts the real matches, and charges for those.
 const UNMEASURED_BYTES: usize = 4 << 10;
 
 /// What the text of an expression reveals about its cost.

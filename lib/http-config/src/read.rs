@@ -33,8 +33,8 @@ impl HttpConfig {
     /// # Errors
     /// The message has the line and column of each error. It never shows a value from the file.
     pub fn from_yaml(text: &str) -> Result<HttpConfig, ConfigError> {
-        // The configuration is deserialized by serde, which preserves the numbers and lists in `claims`. If that fails,
-        // `HttpConfig::read` produces the error message, because it names the wrong key.
+        // Deserialize with serde, which preserves the numbers and lists in `claims`. Serde's error doesn't say which
+        // key is invalid, so on failure, parse again with `HttpConfig::read` for a better message.
         let read = quorate_yaml::deserialize(text, "the keys of Prometheus's http_config");
         read.map(Option::unwrap_or_default)
             .map_err(|error| match Diagnostics::gather(text, HttpConfig::read) {

@@ -5,8 +5,8 @@
 //! distances from a base, in units of their greatest common divisor, and are bit-packed in blocks. If a residual is too
 //! wide for its block, its high bits are stored separately, as a *patch*.
 //!
-//! The layout is: the flags, the first value and the first difference as far as the order needs them, the first
-//! residual, the unit if it is not 1, and then the blocks. `docs/reference/formats.md` has the details.
+//! The layout is: the flags, the first value if the order is 1 or 2, the first difference if the order is 2, the first
+//! residual, the unit if it is greater than 1, and then the blocks. `docs/reference/formats.md` has the details.
 
 use quorate_series::varint::{Reader, put_i64, put_u64, zigzag};
 

@@ -9,8 +9,9 @@ use crate::quantile::{median, present, quantile};
 const NO_CHANGE: f64 = 0.25;
 /// Growth depends on the weekday if one day's growth is less than this share of the mean.
 const SLOW_DAY: f64 = 0.6;
-/// Growth counts as stopped if it was absent on each of the last days on which it was expected. This is the number of
-/// those days, which allows for two holidays in a row.
+/// The number of days that show whether growth has stopped. Of the days on which growth was expected, this many of the
+/// most recent ones are examined. Growth counts as stopped if the series grew on none of them. Three days allow for two
+/// holidays in a row.
 const LAST_DAYS: usize = 3;
 
 /// Returns the cumulative growth at each part of the coming week, predicted from the `parts` of two weeks. Returns
@@ -25,9 +26,9 @@ pub(crate) fn by_weekday(parts: &[f64], has_slope: bool) -> Option<Vec<f64>> {
     let typical = |part: usize| {
         let typical = SimilarDays::of(&within_day, part).typical();
         let last = within_day[7 * day + part];
-        // If this weekday has values only in the last week, the adjacent days would outweigh them, and would hide a
-        // pause of growth on this weekday. So the last week's value is used if its magnitude is smaller than that of
-        // the typical value.
+        // If this weekday has no value in the earlier week, the two adjacent days outweigh its only value in `typical`.
+        // That would hide that growth pauses on this weekday. So the last week's value is used instead if it is closer
+        // to zero.
         if within_day[part].is_nan() && last.abs() < typical.abs() {
             last
         } else {

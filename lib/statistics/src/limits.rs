@@ -8,8 +8,8 @@ use crate::quantile::{greater, lesser, median, nth, present, quantile};
 
 /// The number of points for which a deviation must last in order to count. This matches an alert with `for: 15m`.
 const LASTING: usize = 3;
-/// The number of points at the end of the history that are ignored. Otherwise an ongoing incident would count as usual
-/// even before it has lasted long enough to become the series' new level.
+/// The number of points at the end of the history whose deviations are ignored. If they were included, an ongoing
+/// incident would count as usual even before it has lasted long enough to become the series' new level.
 const UNSETTLED: usize = 12 * HOUR;
 /// The factor by which a limit exceeds the usual deviations. Without this margin, a deviation that recurs every week
 /// would exceed the limit every other week.

@@ -17,8 +17,8 @@ use serde_saphyr::granit_parser::{
 /// The maximum number of bytes that are parsed in total. The limit is needed because the whole text is parsed again
 /// after each repair.
 const MAX_READ_BYTES: usize = 16 << 20;
-/// The cap on the indentation that is assumed for the text's deepest line. It bounds the spaces that one repair
-/// inserts.
+/// The cap on the indentation that a repair uses. A line with a tab is repaired by indenting it deeper than the text's
+/// most indented line, so this cap bounds the number of spaces that one repair inserts.
 const MAX_INDENT: usize = 256;
 
 /// Returns the repaired text. Returns `None` if the text needs no repair, needs too many repairs, or has a syntax error

@@ -196,7 +196,8 @@ impl Executor {
             let ask = move || http.figure("quorate_removal_delay_seconds");
             delay_s = delay_s.max(tokio::task::spawn_blocking(ask).await??);
         }
-        // The metric is rounded down, so add a second to get a lower bound.
+        // The metric rounds the delay down to whole seconds. Add a second to the delay, so that the result is a lower
+        // bound of the removal time.
         Ok(asked_ms - (delay_s as i64 + 1) * 1_000)
     }
 

@@ -63,8 +63,11 @@ impl RetentionWorkload {
         RetentionWorkload::start_with(nodes, &[(5_000, limited::next_limit)], seed, recorder).await
     }
 
-    /// Like [`RetentionWorkload::start`], but the series limit never changes. After each change of that limit, the new
-    /// series of every tenant need a second write, so a failover could leave a scrape only partly stored.
+    /// Like [`RetentionWorkload::start`], but the series limit never changes.
+    ///
+    /// Use this in runs that also check scrapes. A change of the limit voids the quotas of all tenants. A scrape's new
+    /// series then have to wait for quota, and are stored after the rest of the scrape. A failover in between would
+    /// leave the scrape only partly stored.
     pub async fn start_with_fixed_limit(
         nodes: &[Node],
         seed: u64,

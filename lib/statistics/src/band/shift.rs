@@ -61,8 +61,8 @@ impl Shift {
             Scale::Linear => 1.0,
             Scale::Root => last_day(&|value, usual| if usual > 0.0 { value / usual } else { f64::NAN }),
         };
-        // The factor falls back to 1 if it is NaN or huge. That happens if the pattern is close to zero, and a huge
-        // factor would overflow.
+        // If the pattern is close to zero, the factor can be NaN, or so large that applying it would overflow. In both
+        // cases, use 1 instead.
         let factor = if factor < MAX_SCORE.sqrt() { factor } else { 1.0 };
         Shift {
             scale,

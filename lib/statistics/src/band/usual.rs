@@ -41,10 +41,11 @@ impl Pattern {
         }
     }
 
-    /// Returns the value with which `value` is compared in a quarter of the history. Normally that is the quarter's
-    /// expected value. For a weekly pattern, the whole range between the expected value and the value of a week earlier
-    /// counts as usual, and the value in that range that is nearest to `value` is returned. Otherwise the quietest day
-    /// of every week would look like a new level.
+    /// Returns the usual value with which `value` is compared in a quarter of the history.
+    ///
+    /// Normally that is the quarter's expected value. For a weekly pattern, the whole range between the expected value
+    /// and the value of a week earlier counts as usual, so the result is the point of that range that is nearest to
+    /// `value`. Without this range, the quietest day of every week would look like a new level.
     pub(super) fn nearest(&self, quarter: usize, value: f64) -> f64 {
         let earlier = quarter
             .checked_sub(WEEK / WIDTH)

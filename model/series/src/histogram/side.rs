@@ -140,9 +140,9 @@ impl<T: Number> Side<T> {
         *self = kept;
     }
 
-    /// Adds `sign` times each bucket of `other`, which must have the same schema. For exponential buckets,
-    /// `zero_threshold` has the threshold and the schema. Buckets that end at or below that threshold are skipped,
-    /// because their counts are already in the zero bucket.
+    /// Adds `sign` times each bucket of `other`, which must have the same schema. For exponential buckets, the argument
+    /// `zero_threshold` is a pair of the zero bucket's threshold and the schema. Buckets that end at or below that
+    /// threshold are skipped, because their counts are already in the zero bucket.
     pub(super) fn add(&mut self, other: &Side<f64>, sign: f64, zero_threshold: Option<(f64, i32)>) {
         let is_inside_zero = |index: i64| {
             zero_threshold.is_some_and(|(threshold, schema)| exponential_bound(index, schema) <= threshold)

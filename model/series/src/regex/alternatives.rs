@@ -216,8 +216,9 @@ impl Alternatives {
     /// may begin anywhere in the text.
     pub(super) fn starts(&self) -> Option<impl Iterator<Item = Start<'_>>> {
         let mut covered: Option<&str> = None;
-        // A sequence with a class sorts after the sequences that extend its literal prefix. Iterating backwards yields
-        // that shorter prefix first, so the longer prefixes can be skipped.
+        // A sequence such as `a[0-9]` has the literal prefix `a`, which covers longer prefixes such as `ab`. It sorts
+        // after the sequences with those longer prefixes, because `CLASS` is the highest byte. Iterating backwards
+        // therefore yields the short prefix first, so the longer ones can be skipped.
         let starts = (0..self.len()).rev().filter_map(move |at| {
             let text = start_of(self.sequence(at));
             if covered.is_some_and(|covered| text.starts_with(covered)) {

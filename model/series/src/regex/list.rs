@@ -251,8 +251,8 @@ impl Lister {
     }
 
     /// Charges the size of `list` to the work budget. Once the budget is used up, this piece and all later ones are
-    /// `Unlisted`. If `list` is `None`, the whole budget is used up, because one piece that can't be listed means that
-    /// the whole expression can't be.
+    /// `Unlisted`. A `list` of `None` stands for a piece that can't be represented as a list. The whole expression then
+    /// needs an automaton, so such a piece uses up the entire budget.
     fn spend(&mut self, list: Option<List>) -> Piece {
         let bytes = list.as_ref().map_or(usize::MAX, |list| list.bytes.len());
         self.bytes_left = self.bytes_left.saturating_sub(bytes);

@@ -23,8 +23,8 @@ use crate::labeling::{Settings, relabel};
 use crate::rules::Rules;
 use crate::sender::Sender;
 
-/// The number of alerts above which processing takes milliseconds. Such processing is done in a way that doesn't block
-/// the runtime's other tasks.
+/// Processing more than this many alerts takes milliseconds, so it runs in `off_worker`, where it doesn't block the
+/// runtime's other tasks.
 const MANY_ALERTS: usize = 200;
 
 /// The handle of a tenant's task. Dropping it ends the task.

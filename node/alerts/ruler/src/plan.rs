@@ -111,8 +111,9 @@ pub(crate) fn plan(group: &RuleGroup, features: Features) -> Vec<Planned> {
     planned
 }
 
-/// Whether a rule may read one of [`ALERT_METRICS`]. A `query` in a template counts only if the template names the
-/// metric. Otherwise any `query` in a group would make the group's notifications wait for storage.
+/// Whether a rule may read one of [`ALERT_METRICS`]. A `query` in a template counts as such a read only if one of the
+/// rule's templates contains the text `ALERTS`. If every `query` counted, the notifications of any group that uses one
+/// would have to wait until the group's `ALERTS` samples are stored.
 fn may_read_alerts(planned: &Planned, rule: &Rule) -> bool {
     let Ok(Expression::PromQl(query)) = &planned.query else {
         return false;

@@ -114,8 +114,9 @@ impl Charge {
         }
     }
 
-    /// Charges for memory that the request has already allocated. The request's total charge grows to at most three
-    /// quarters of the budget, because a request that needs more would otherwise be asked to retry forever.
+    /// Charges for memory that the request has already allocated. This method never raises the request's total charge
+    /// above three quarters of the budget, and leaves any further bytes uncharged. Without that cap, a very large
+    /// request would never fit, and would be asked to retry forever.
     pub fn grow_by_held(&mut self, bytes: usize) -> Result<(), ApiError> {
         let max = self.budget.limit - self.budget.limit / 4;
         self.grow(max.saturating_sub(self.bytes).min(bytes as u64))

@@ -18,8 +18,9 @@ pub struct Target {
 }
 
 impl Target {
-    /// Signals that the first message of the response has arrived. From then on, no other replica's response to the
-    /// same read is received. So call this before allocating memory for the message.
+    /// Signals that the first message of the response has arrived. If the read was hedged, the first attempt to signal
+    /// this wins, and the other attempt is dropped. Call this before allocating memory for the message, so that a read
+    /// never holds two responses in memory.
     pub fn responds(&self) {
         self.responded.get_or_init(Instant::now);
     }

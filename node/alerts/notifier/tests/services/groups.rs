@@ -107,8 +107,8 @@ impl Group {
         }
     }
 
-    /// Sets the alerts' start to just before `now_ms`, because Alertmanager doesn't wait for the rest of a group whose
-    /// first alert is old.
+    /// Sets the alerts' start to just before `now_ms`. If a group's first alert were old, Alertmanager would skip
+    /// `group_wait`, and could notify before it has received the group's other alerts.
     pub(crate) fn begin(&mut self, now_ms: i64) {
         for alert in &mut self.alerts {
             alert.starts_at_ms = now_ms - 2;

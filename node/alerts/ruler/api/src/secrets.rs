@@ -17,9 +17,9 @@ pub fn keep_secrets(
     source.text = restore_secrets(&source.text, &stored, revision.unwrap_or_default())
         .map_err(|diagnostic| ApiError::new(ErrorCode::BadData, diagnostic.to_string()))?;
     // Unless the client has given a precondition, require the revision that was read, so that this change can't bring
-    // back an old secret that somebody has replaced in the meantime. The revision isn't added for a configuration that
-    // was made in the web UI, because the leader may replace such a configuration only if the client itself has named a
-    // revision.
+    // back an old secret that somebody has replaced in the meantime. The exception is a stored configuration that was
+    // made in the web UI. The leader replaces such a configuration only if the request names a revision, so adding a
+    // revision here would bypass that protection.
     let revision = revision.filter(|_| precondition.is_empty() && !is_of_web_ui(&stored));
     Ok(revision.map_or(precondition, Precondition::revision))
 }

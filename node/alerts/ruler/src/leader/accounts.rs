@@ -12,7 +12,7 @@ use crate::pools::{Account, Kind};
 use crate::ruler::Ruler;
 use crate::tenant::{GroupName, Tenant};
 
-/// The leader's memory for each byte of a rule group. It holds a group four times: as a row, as a value, in its
+/// The leader's memory for each byte of a rule group. The leader holds a group four times: as a row, as a value, in the
 /// schedule and in parsed form.
 const MEMORY_PER_RULE_BYTE: usize = 4;
 /// The approximate memory of a rule besides its texts: its plan, its progress and its last error.

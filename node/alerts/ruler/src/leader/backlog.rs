@@ -1,8 +1,8 @@
 //! The backlog: alert changes that rules have produced and that wait to be routed. They are routed in slices of limited
 //! size.
 //!
-//! The backlog is only in memory. It needn't be stored, because the alerts of the rules are: a new leader compares them
-//! with the alerts in the notification state, and routes the difference. This is called *reconciliation*.
+//! The backlog is only in memory, because a new leader can rebuild it. That leader compares the stored alerts of the
+//! rules with the alerts in the notification state, and routes the difference. This is called *reconciliation*.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;

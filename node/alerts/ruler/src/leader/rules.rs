@@ -90,8 +90,8 @@ impl Worker {
         for (name, group) in tenant.rules.iter() {
             let ruler = &self.leadership.ruler;
             let identities = identities(name, group);
-            // Pass the loaded alerts on to the tenant's own Alertmanagers. The previous leader has sent these alerts to
-            // them, so they must be notified when the alerts resolve.
+            // Pass the loaded alerts on to the code that sends to the tenant's own Alertmanagers. The previous leader
+            // has sent these alerts there, so this leader has to notify those Alertmanagers when the alerts resolve.
             for ((_, at), alerts) in tenant.active.range((name.clone(), 0)..(name.clone(), u32::MAX)) {
                 let generator_url = self.link(group, &group.rules[*at as usize]);
                 self.evaluations
@@ -160,10 +160,11 @@ impl Worker {
             && self.unfinished(&job.version.name) + 1 < MAX_UNFINISHED
     }
 
-    /// Handles a group that must not be bundled with others. The group is suspended if it has `MAX_UNFINISHED`
-    /// unfinished evaluations, or if this node doesn't evaluate rules. Otherwise this is its last chance before
-    /// suspension, and it runs in a bundle of its own. If another group is already running its last chance, this group
-    /// is postponed.
+    /// Handles a group that must not be bundled with others.
+    ///
+    /// The group is suspended if it has `MAX_UNFINISHED` unfinished evaluations, or if this node doesn't evaluate
+    /// rules. Otherwise the group is a suspect, which one more unfinished evaluation would suspend, and it runs in a
+    /// bundle of its own. Only one suspect runs at a time, so the group is postponed if another suspect is running.
     fn alone(&mut self, job: Job) -> Option<Bundle> {
         let ruler = self.leadership.ruler.clone();
         let name = &job.version.name;

@@ -15,8 +15,8 @@ use super::worker::Worker;
 
 /// How long silences are kept after their end, unless they are removed earlier to make room for new ones.
 const KEEP_MS: i64 = 5 * 24 * 3_600_000;
-/// A tenant's ended silences may take at most the size of the memory pool for silences divided by this. A silence that
-/// is larger than that limit is removed as soon as somebody expires it, which frees its memory.
+/// A tenant's ended silences may together take at most `1 / POOL_PER_ENDED_BYTE` of the memory pool for silences. A
+/// silence that is larger than that limit is removed as soon as somebody expires it, which frees its memory.
 const POOL_PER_ENDED_BYTE: usize = 64;
 /// The interval between two checks for old silences.
 const SWEEP_EVERY_MS: i64 = 60_000;

@@ -293,10 +293,10 @@ impl Worker {
         if !self.backlog.is_within_batch {
             return Some(self.slice);
         }
-        // Only part of an evaluation's alerts has been routed. Normally nothing is flushed until all of them are,
-        // because a later alert may join the group of an earlier alert, or inhibit it. If the configuration allows
-        // neither, a few alerts are flushed meanwhile. That is enough to keep a receiver busy, but doesn't slow down
-        // the routing, which the tenant's next ticks wait for.
+        // Only part of an evaluation's alerts has been routed. Normally nothing is flushed until all of them are
+        // routed, because a later alert may join the group of an earlier alert, or inhibit it. If neither can happen
+        // with this configuration, a few alerts are flushed meanwhile. A few are enough to keep a receiver busy.
+        // Flushing more would slow down the routing, and the tenant's next evaluations wait for the routing to finish.
         self.tenant
             .config
             .notifies_each_alert_alone()

@@ -132,8 +132,8 @@ impl Reservation {
     /// Like `grow_to`, but may exceed the tenant's limit, including the configured one. It is for small reservations,
     /// which the tenant's large reservations must not block.
     ///
-    /// The bound is the sum of two amounts. One is the tenant's assured amount (see `pools/mod.rs`). The other is the
-    /// tenant's share of the pool or `allowed_bytes`, whichever is greater.
+    /// The tenant's total usage is still bounded. The bound is the greater of the tenant's share of the pool and
+    /// `allowed_bytes`, plus the tenant's assured amount (see `pools/mod.rs`).
     pub(crate) fn grow_beyond_limit_to(&mut self, bytes: usize) -> bool {
         self.grow_beyond_share(bytes, usize::MAX)
     }

@@ -205,9 +205,9 @@ pub(crate) fn prefixes(tenant: &str, kinds: &[Kind]) -> Vec<Vec<u8>> {
     kinds.iter().map(of_kind).collect()
 }
 
-/// Deduplicates texts while rows are loaded. The rows of a rule, of its alert and of that alert's group contain the
-/// same texts. They are loaded in the order just given, and end up sharing the texts in memory, as they did on the
-/// leader that wrote them.
+/// Deduplicates texts while rows are loaded. The same texts occur in the row of a rule, in the row of the rule's alert,
+/// and in the row of that alert's group, and the rows are loaded in this order. The loaded values share the texts in
+/// memory, as they did on the leader that wrote them.
 #[derive(Default)]
 struct Shared {
     of_rules: HashMap<Labels, Annotations>,

@@ -119,8 +119,8 @@ fn is_on_call(person: &str, time_ms: i64, taken: &[Taken]) -> (bool, bool) {
 fn whoever_is_on_call_is_notified_whatever_leaders_do() {
     let mut notified = [0; 3];
     for seed in 1..=rounds().max(u64::from(STEPS)) {
-        // `late_ms` is how long after a hand-over an attempt may still begin. `wait_ms` is how long the person on call
-        // may have to wait.
+        // `late_ms` is how long after a person has gone off call an attempt to notify that person may still begin.
+        // `wait_ms` is how long a person may be on call during an outage without having been notified of it.
         let (trouble, late_ms, wait_ms) = match seed % 4 {
             0 => (Trouble::Any, LONGEST_ATTEMPT_MS, DOWN_MS),
             _ => (Trouble::Kills, 1_000, 5_000),

@@ -37,9 +37,9 @@ pub(super) struct Stalls {
 /// The progress of the snapshot transfers to one replica.
 #[derive(Debug, Default)]
 struct Received {
-    /// The byte count that a transfer must exceed to make progress. It is the highest count since the last restart,
-    /// where restarts beyond `MAX_RESTARTS` are ignored. In contrast, `record_bytes` is the highest count of any
-    /// attempt.
+    /// The byte count that a transfer must exceed to make progress. It is the highest count of the current attempt, so
+    /// a restart lowers it. After `MAX_RESTARTS` restarts without a new `record_bytes`, further restarts no longer
+    /// lower it. `record_bytes` is the highest count that any attempt has reached.
     max_bytes: u64,
     record_bytes: u64,
     /// The number of restarts since `record_bytes` last grew.
@@ -133,8 +133,9 @@ impl Watched {
         let Some(slowest) = targets.min_by_key(|&target| survey.usage(target).applied_index) else {
             return;
         };
-        // If no voter reports, the lag is unknown and doesn't count as progress. Only a shrinking lag counts, because a
-        // target that applies entries more slowly than they arrive never catches up.
+        // Progress is a shrinking lag and not just a growing applied index, because a target that applies entries more
+        // slowly than they arrive never catches up. If no voter reports, the lag is unknown, and is set to the maximum
+        // so that it doesn't count as progress.
         let lag = match newest {
             0 => u64::MAX,
             _ => newest.saturating_sub(survey.usage(slowest).applied_index),

@@ -112,8 +112,9 @@ impl Handovers {
     }
 
     fn choose(&self, view: &View, replica: &Replica, info: &GroupInfo) -> Option<Handover> {
-        // During a move, the preferred leader is ignored and every voter is only a last resort, because a new leader
-        // would send the move's snapshot again from its beginning.
+        // During a move, the leader should stay, because a new leader would send the move's snapshot again from its
+        // beginning. So the preferred leader is ignored, and every voter is marked as a last resort, which takes over
+        // only if the group depends on it.
         let is_barred = |node: &u64| info.moving.is_some() || view.is_damaged(replica.id(), *node);
         let is_last_resort = |node: &u64| is_barred(node) || view.members.state(*node) != NodeState::Active;
         let voters = info.replicas.iter().map(|voter| voter.node);
@@ -127,9 +128,11 @@ impl Handovers {
         self.ask(replica, info, |choice| choice.choose(&candidates))
     }
 
-    /// Transfers the leadership to `to`. `drawback` is the reason why this node is a bad leader. If the transfer fails
-    /// because `to` lags, and the drawback concerns links, this leader steps down without waiting. A leader behind a
-    /// link with low bandwidth may accept entries faster than it can send them, so no follower would ever catch up.
+    /// Transfers the leadership to `to`. `drawback` is the reason why this node is a bad leader.
+    ///
+    /// If the transfer fails because `to` lags, and the drawback concerns links, this leader steps down instead of
+    /// waiting for `to` to catch up. Waiting might never end, because a leader behind a link with low bandwidth may
+    /// accept entries faster than it can send them.
     async fn give_way(&self, replica: &Replica, to: ReplicaId, drawback: Drawback) {
         let is_lagging = matches!(transfer(replica, to).await, Err(TransferError::Lagging { .. }));
         if is_lagging

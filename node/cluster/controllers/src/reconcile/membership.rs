@@ -100,8 +100,8 @@ pub struct MembershipReconciler<C> {
     probed_move: Option<u64>,
     /// For each lagging replica, the time since which no probe has found it caught up.
     behind_since: BTreeMap<ReplicaId, Duration>,
-    /// The id of the move whose voters have been switched, so that it only needs its `Finish` command, and the time
-    /// when it reached that state.
+    /// The id of the move that only needs its `Finish` command, because its new voters are in place. The duration is
+    /// the time at which this leader first saw the move in that state.
     switched: Option<(u64, Duration)>,
 }
 

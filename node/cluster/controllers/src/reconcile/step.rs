@@ -137,8 +137,8 @@ fn must_revert(
     };
     *present != new
         && new.intersection(&followers.lost).any(is_needed)
-        // A revert needs all current voters to be in the placement still. A voter whose node was wiped is no longer in
-        // it.
+        // A revert is possible only if all current voters are still in the placement. That isn't the case if the node
+        // of a voter was wiped.
         && present.is_subset(&ids(wanted.serving()))
         && followers.missing(present, &BTreeSet::new()).is_none()
 }

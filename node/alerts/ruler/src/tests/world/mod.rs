@@ -270,8 +270,8 @@ impl World {
         self.state.lock().steps_left = 20;
         let began = Instant::now();
         let mut failed = 0;
-        // Run for at least two periods, because a storm takes enough steps to cause many leader failures in a short
-        // time.
+        // Run for at least two periods, even if enough leaders have failed before then. Leaders fail after a number of
+        // steps, and a storm takes many steps, so a storm alone can cause all the failures in a short time.
         while failed < failures || began.elapsed().as_millis() < u128::from(2 * PERIOD_MS.unsigned_abs()) {
             sleep(Duration::from_secs(1)).await;
             failed = self.state.lock().failures.len();
