@@ -211,8 +211,8 @@ impl Binding {
     /// `stored` are the replicas for which the database has logs.
     pub fn database_created(&self, stored: &[LogKey]) -> Result<(), IdentityError> {
         // A node that has just joined gets only replica ids at or above the id of its new meta replica. Any ids that
-        // this cluster gave the node earlier were lower. So if the database already has a log with such a high id, it
-        // must be a different database than this cluster's.
+        // this cluster gave the node earlier were lower. So a log that already has such a high id can't have been
+        // written by this node in this cluster, and the database must come from elsewhere.
         let joined = self
             .identity()
             .filter(|i| !i.database)

@@ -24,8 +24,8 @@ use super::peers::Peers;
 use crate::room::Room;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// If a peer has responded this recently while no probe was under way, Raft's heartbeats are reaching that peer. An
-/// idle node can then skip a probe.
+/// An idle node skips a probe only if every peer has responded within this time. No probe was under way during this
+/// time, so such a response shows that Raft's heartbeats are reaching the peer.
 const IN_TOUCH: Duration = Duration::from_millis(500);
 /// The shortest time between two probes.
 const MIN_PAUSE: Duration = Duration::from_millis(50);

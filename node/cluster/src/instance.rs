@@ -1,7 +1,8 @@
 //! The instances of a cluster, and which of two instances has to stop serving when they find each other.
 //!
 //! If all nodes start without their volumes, they can't know that they had data, and they bootstrap a second cluster.
-//! That cluster has to stop serving in place of the first cluster as soon as a member of the first appears (IDS-9).
+//! As soon as a member of the first cluster appears, the second cluster has to stop serving, so that clients don't
+//! mistake it for the first (IDS-9).
 
 use std::fmt;
 

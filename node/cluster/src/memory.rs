@@ -23,8 +23,8 @@ const AMPLE_BYTES: u64 = 2 << 30;
 /// The percentage of the budget below which writes are accepted again. It is below 100 so that a node does not flap.
 const RESUME_PERCENT: u64 = 90;
 /// The percentage of the budget above which a node's replicas also stop storing the entries that their leaders send.
-/// This amount plus the memory of queries is still less than twice the budget, so it fits in the machine's memory: the
-/// default budget is half of that memory.
+/// That much memory, plus the memory of queries, is less than twice the budget. So it still fits in the machine,
+/// because the default budget is half of the machine's memory.
 const EXHAUSTED_PERCENT: u64 = 125;
 /// The percentage of the budget at or above which shards are flushed early.
 const RELIEVE_PERCENT: u64 = 80;
@@ -48,7 +48,7 @@ const WORTH_A_TRIM_BYTES: u64 = 32 << 20;
 /// due to hash tables and spare capacity.
 const QUERY_OVERHEAD: u64 = 2;
 /// The responses that list rules or alerts count as query memory only up to `1 / BUDGET_PER_LIST_BYTE` of the budget.
-/// That is as much as queries may use on top of the budget.
+/// Queries are allowed the same amount of memory on top of the budget.
 const BUDGET_PER_LIST_BYTE: u64 = 2;
 /// How long a list of rules or alerts counts as query memory. By then the list is serialised, and its memory is
 /// returned to the kernel.

@@ -123,9 +123,10 @@ impl PeerDiscovery {
                     .is_ok_and(|response| response.get_ref().is_wanted)
             }
         };
-        // Two calls are made. Any server may listen at an outdated address, so only the second call reveals this node's
-        // start ids. A call that names the caller also claims that the called server is a member of this cluster. So
-        // the first call names the caller only if the member is missing.
+        // Two calls are made, because any server may listen at an outdated address. The first call checks that `node`
+        // is there, and only the second reveals this node's start ids. The first call names the caller only if `node`
+        // is missing, because a call that names the caller also claims that the called server is a member of this
+        // cluster.
         let is_missing = self.peers.missing().contains(&node);
         ask(is_missing, Vec::new()).await && ask(true, self.binding.incarnations().last_ids()).await
     }

@@ -260,9 +260,10 @@ pub fn missing_limits<E>(
         return Ok(entries);
     }
     if shard.limits() != Some(wanted) {
-        // Below `level::ACTIVE_SERIES`, the first limits entry is backdated. Applying an entry advances the time before
-        // it sets the limits, and at those levels the retention watermark never goes back. So without backdating, the
-        // default retention would rule out older samples forever.
+        // Below `level::ACTIVE_SERIES`, the first limits entry is backdated. Applying that entry advances the shard's
+        // time before it sets the limits, so the retention watermark moves while the default retention is still in
+        // force. At those levels the watermark never goes back. So without backdating, the shard would refuse samples
+        // older than the default retention forever, even if the cluster's retention is longer.
         //
         // At later levels the entry isn't backdated, because the removal time would begin at that earlier date, and the
         // shard would accept samples that are too old.

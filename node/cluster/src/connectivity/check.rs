@@ -56,9 +56,10 @@ pub enum Checked<E> {
 /// Pings `node` on the open connection and on a new one. If neither responds in time, the link is down and gets a
 /// relay.
 ///
-/// A link that flaps gets a relay sooner: as soon as a relay has responded twice while neither of the two pings has.
-/// This is needed because each outage of such a link may end before a ping times out. Requests can still hang through
-/// several outages, because TCP waits longer and longer before it retransmits a lost packet.
+/// A link that flaps gets a relay sooner: as soon as `node` has responded twice through a relay, and has responded to
+/// neither of the two pings. This is needed because each outage of such a link may end before a ping times out.
+/// Requests can still hang through several outages, because TCP waits longer and longer before it retransmits a lost
+/// packet.
 pub async fn check_link<P: Prober>(prober: &P, node: u64, uses_relays: bool) -> Checked<P::Error> {
     let began = prober.now();
     let flaps = prober.with_link(node, |links| links.flaps(node, began));

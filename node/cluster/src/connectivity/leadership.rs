@@ -82,8 +82,9 @@ impl LeaderChoice {
     ) {
         self.own = links.rating(links.own, voters, now);
         let gets_only_heartbeats = |node: u64| may_lead(node) && !links.is_usable(node);
-        // `without_entries` are the voters to which this node can't send Raft entries. Voters that don't get heartbeats
-        // either are included, because a wrong MTU also stops the heartbeats on a link that needs a new connection.
+        // `without_entries` are the voters to which this node can't send Raft entries. They include the voters that
+        // don't even get heartbeats. A wrong MTU can be the cause for those voters too, because it also stops the
+        // heartbeats on a link that needs a new connection.
         let without_entries = voters.nodes.iter().filter(|node| !links.is_usable(**node));
         let cannot_commit = without_entries.count() * 2 > voters.nodes.len()
             && voters.nodes.iter().copied().any(gets_only_heartbeats)

@@ -168,8 +168,8 @@ impl Connectivity {
     }
 }
 
-/// Whether `link` is unusable although one of `others` has worked at the same time. The times are compared because
-/// nodes notice a crash or a restart at different moments, and that must not look like a cut link.
+/// Whether `link` is unusable, and one of the links in `others` has worked while `link` was failing. The times are
+/// compared because nodes notice a crash or a restart at different moments, and that must not look like a cut link.
 fn is_cut_alone<'a>(link: Option<&Observation>, mut others: impl Iterator<Item = &'a Observation>) -> bool {
     let Some(cut) = link.filter(|seen| !seen.is_usable()) else {
         return false;

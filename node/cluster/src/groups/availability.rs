@@ -110,8 +110,8 @@ impl Availability {
     }
 
     /// Whether a shard whose leader has returned `read_index` also accepts writes and answers queries. If the leader is
-    /// distant, the local replica must reach that index within `PROBE_TIMEOUT`. Otherwise queries would go to other
-    /// nodes, and would wait behind the entries that saturate the link.
+    /// distant, the local replica must reach that index within `PROBE_TIMEOUT`. If the replica takes longer, queries
+    /// would be sent to other nodes, and would wait behind the Raft entries that saturate the link.
     async fn works(&self, shard: GroupId, read_index: u64) -> bool {
         if self.leaders.fails_writes(shard) {
             return false;

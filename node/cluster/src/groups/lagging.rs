@@ -52,9 +52,9 @@ impl LaggingReplicas {
     }
 
     /// Returns how long to wait for a replica. If the replica `is_cut_off` from its group, it gets no entries, so the
-    /// wait is `SHORT_TIMEOUT`. After a recent timeout, the wait is `SHORT_TIMEOUT` plus one `round_trip`, which is
-    /// capped at half of `TIMEOUT`. The round trip is added because reading from another replica would cost one too,
-    /// and because a replica normally lags one round trip behind a distant leader.
+    /// wait is `SHORT_TIMEOUT`. After a recent timeout, the wait is `SHORT_TIMEOUT` plus one `round_trip`, but the
+    /// added time is at most half of `TIMEOUT`. The round trip is added because reading from another replica would cost
+    /// one too, and because a replica normally lags one round trip behind a distant leader.
     fn timeout(&self, is_cut_off: bool, round_trip: impl FnOnce() -> Duration) -> Duration {
         let has_failed = self.0.lock().is_some_and(|at| at.elapsed() < SHORT_FOR);
         if is_cut_off {

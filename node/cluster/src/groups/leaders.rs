@@ -327,8 +327,8 @@ impl Leaders {
     /// cut off answers nothing, and its followers elect a successor long before a request times out. If no local
     /// replica is in touch with the group (see `in_touch`), the wait also ends when `node` becomes unresponsive.
     ///
-    /// Returns the successor only if no local replica is in touch with the group, because the next attempt would
-    /// otherwise have to guess the leader in that case.
+    /// Returns the successor if no local replica is in touch with the group, so that the next attempt doesn't have to
+    /// guess the leader. Returns `None` if a replica is in touch, because that replica knows the successor.
     async fn moved_from(&self, group: GroupId, node: u64) -> Option<u64> {
         let led_there = self.view.get().and_then(|v| v.groups.get(&group)?.held_by(node));
         match (self.in_touch(group), led_there) {

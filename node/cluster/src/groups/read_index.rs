@@ -27,8 +27,8 @@ use crate::exchange::Exchanges;
 use crate::leader_call::retry;
 use crate::peers::{Peers, Purpose, response_within};
 
-/// The timeout of the task in which a replica that is behind a read index asks its leader to send the entries that the
-/// leader is holding back, and waits for them.
+/// The timeout of each task that `hurry` spawns. In such a task, a replica that is behind a read index asks its leader
+/// for the entries that the leader is holding back, and waits for them.
 const HURRY_FOR: Duration = Duration::from_millis(20);
 /// The number of attempts for a group that has lost its quorum as far as this node knows. There are several attempts,
 /// because other nodes may still reach a majority of the group.

@@ -5,10 +5,11 @@
 //! its peers remember the numbers. A node *admits* a peer, and exchanges data with it, only after it has compared each
 //! side's starts with what the other side remembers.
 //!
-//! A start is counted only when the node is about to work with a peer. So a rolled-back directory that hasn't counted a
-//! start has done no harm, and its node stops. A directory that has counted a start after its rollback has helped to
-//! write another history. In that case the node that remembers the abandoned history stops, because its replicas may
-//! hold the only copy of the writes in that history.
+//! A start is counted only when the node is about to work with a peer. So a directory that hasn't counted a start since
+//! its rollback has done no harm yet, and it is enough that its own node stops. A directory that has counted a start
+//! since its rollback has helped to write a new history, and the history from before the rollback is abandoned. In that
+//! case the node that remembers the abandoned history stops, because its replicas may hold the only copy of the writes
+//! in that history.
 //!
 //! A directory that the node has replaced by another directory is outdated too, but its replicas aren't members of
 //! their groups any more. So it can rejoin like an empty directory.

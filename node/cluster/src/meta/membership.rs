@@ -153,8 +153,8 @@ impl Cluster {
         }
         let stored = self.members.settings.get(setting);
         match setting.kind {
-            // The existing groups are counted too. Groups are also added when the first record arrives, and that
-            // doesn't change the stored setting.
+            // Report the number of existing groups if it exceeds the stored setting. That can happen because groups are
+            // also added when the first record arrives, which doesn't change the setting.
             SettingKind::Groups(first) => {
                 stored.max(self.groups.range(first..first + MAX_GROUPS_OF_SIGNAL).count() as u64)
             }

@@ -127,8 +127,8 @@ impl Peers {
             self.note_responder(node, false);
         }
         // `UnknownCaller` comes from a node that can't call this node back to verify it. The error doesn't say who has
-        // refused, so it may well be the right node. So new requests dial again, but the connections that are in use
-        // stay open, unlike in the case above.
+        // refused, and it may well be the right node. So the connections that are in use stay open, unlike after
+        // `Unimplemented`. Only new requests dial again.
         if code_of(refusal) == ErrorCode::UnknownCaller
             && let Some(peer) = self.table.write().get_mut(&node)
         {

@@ -116,8 +116,9 @@ impl RemovalClock {
         self.wall_ms
     }
 
-    /// Returns the time to stamp new data with, so that it doesn't expire early. This is the wall clock, except during
-    /// [`REMOVAL_HOLD_MS`] after a step back.
+    /// Returns the time to stamp new data with, so that it doesn't expire early. This is normally the wall clock. For
+    /// [`REMOVAL_HOLD_MS`] after the wall clock was set back, it is the time that the clock would show if it hadn't
+    /// been set back.
     pub fn arrival_ms(&self) -> i64 {
         self.wall_ms.max(self.steady_ms)
     }

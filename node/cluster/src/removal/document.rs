@@ -69,9 +69,9 @@ impl StoredClock {
         self.clock.wall_ms().saturating_sub(wall_ms) > MAX_CLOCK_LAG_MS
     }
 
-    /// Whether `current` has to be stored. That is the case if the save interval has passed, if holding back removal
-    /// has begun or ended, or if the wall clock has stepped back. A step back is stored at once, because a later jump
-    /// ahead would otherwise count as a continuation of the jump that was just corrected.
+    /// Whether `current` has to be stored. That is the case if the save interval has passed, if the clock has begun or
+    /// ceased to hold removal back, or if the wall clock has stepped back. A step back is stored at once, because a
+    /// later jump ahead would otherwise count as a continuation of the jump that was just corrected.
     pub(crate) fn is_outdated_by(&self, current: &RemovalClock) -> bool {
         let interval = if current.is_holding() {
             HOLDING_SAVE_INTERVAL

@@ -179,8 +179,8 @@ impl DiskSpace {
         JOURNAL_BYTES.max(self.reading().map_or(0, floor_of))
     }
 
-    /// Whether fewer than `bytes` are known to be free and unclaimed. Always returns `false` while the free space is
-    /// above the reserve.
+    /// Whether the free space that no flush has claimed is known to be less than `bytes`. Always returns `false` while
+    /// the free space is above the reserve.
     pub fn has_less_than(&self, bytes: u64) -> bool {
         self.is_below_reserve()
             && self

@@ -299,8 +299,8 @@ pub async fn follow_tokens(
             let before: Arc<Access> = last.replace(current.clone()).unwrap_or_default();
             has_changed |= (before.tokens(), before.users()) != (current.tokens(), current.users());
         }
-        // Flush the meta state now, so that the state on disk holds no revoked credential. After a crash, that state
-        // applies until there is a leader.
+        // Flush the meta state now, so that the state on disk holds no revoked credential. After a crash, the node
+        // checks credentials against the state on disk until the meta group has a leader.
         if has_changed {
             flush_meta(&meta).await;
         }

@@ -79,7 +79,8 @@ pub(super) async fn set(
         let what = format!("the limits are set, but not in force everywhere yet: {error}");
         ApiError::new(error.code, what)
     };
-    // The shards are asked for limits as new as this node's, so this node must have the change first.
+    // Wait until this node has applied the change. `spread_limits` asks the shards only for limits as new as those that
+    // this node knows, so they could otherwise keep the old limits.
     audit.meta.catch_up(timeout).await.map_err(unconfirmed)?;
     view.learn(LEARNED_WITHIN, |view| has(view, &wanted)).await;
     let tenant = wanted.tenant.as_deref();

@@ -207,9 +207,9 @@ impl Coordinator<'_> {
     }
 
     /// Uploads all groups in three phases (BAK-1). The first phase has the groups that record the progress of Kafka,
-    /// rules and aggregation, because that progress must not be ahead of the data in the backup. The second has the
-    /// record groups, to which Kafka writes. The shards come last, because the metrics of the record groups are written
-    /// to them too.
+    /// rules and aggregation, because that progress must not be ahead of the data in the backup. The second phase has
+    /// the record groups, because they hold some of the data from Kafka. The shards come last. They follow the record
+    /// groups because they also hold the metrics that are computed from records.
     async fn upload_all(&self) -> Result<Vec<Uploaded>, BackupError> {
         let groups: Vec<GroupId> = self.progress.lock().keys().copied().collect();
         let (shards, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| is_shard(*group));

@@ -65,8 +65,8 @@ pub(crate) enum Fault {
 }
 
 /// Retries an upload whose requests to the store fail, for at least `min_time`. It then decides whether the node or the
-/// store is at fault. Another replica would upload the whole shard again, so the node is blamed only if its upload
-/// fails between two successful `probe`s by the coordinator.
+/// store is at fault. Blaming the node is costly, because another replica would then upload the whole shard again. So
+/// the node is blamed only if its upload fails between two successful `probe`s by the coordinator.
 pub(crate) async fn upload_or_blame<T, U, P>(
     min_time: Duration,
     upload: impl Fn() -> U,

@@ -111,8 +111,8 @@ async fn step(
         is_store_open,
         held,
     } = attempt(node, local, &order).await;
-    // Until the format level supports holds, a node that ignores holds may become the leader at any time. Until then,
-    // the held backups aren't recorded, and nothing is thinned.
+    // The held backups aren't recorded, and nothing is thinned, until the format level supports holds. Below that
+    // level, a node that ignores holds may become the leader at any time.
     let may_thin = is_own_store && has_holds;
     if let Some(held) = held.filter(|_| may_thin) {
         note_held(node, held).await?;

@@ -13,8 +13,9 @@ use super::problem::{self, listed};
 /// The percentage of a pool that has to be in use before the pool is shown. A pool is the memory that tenants share for
 /// one kind of data.
 const NOTABLE_PERCENT: u64 = 10;
-/// The usage at or above which a pool counts as full, in percent. Tenants share three quarters of a pool. Above this
-/// usage, a new tenant gets hardly more than the part that is reserved for it.
+/// The usage at or above which a pool counts as full, in percent. It is well below 100, because tenants share only
+/// three quarters of a pool, and the rest is a reserve for small tenants. Above this usage, little of the shared space
+/// is left for a new tenant.
 const FULL_PERCENT: u64 = 70;
 /// The maximum number of tenants that are named in the problem of a pool.
 const MAX_HOLDERS: usize = 5;

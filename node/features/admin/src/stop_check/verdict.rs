@@ -144,9 +144,9 @@ impl Facts {
         })
     }
 
-    /// Whether `from` can reach `to` well enough for an election. A link that is down counts only if its relay isn't
-    /// among the stopped nodes, and a link whose round trip is too long doesn't count. An unknown link counts as
-    /// working.
+    /// Whether `from` can reach `to` well enough for an election. It can't if the round trip is too long, or if the
+    /// link is down and either has no relay or its relay is among the nodes to stop. An unknown link is assumed to
+    /// work.
     fn connects(&self, from: u64, to: u64) -> bool {
         let Some(link) = self.links.iter().find(|link| (link.from, link.to) == (from, to)) else {
             return true;

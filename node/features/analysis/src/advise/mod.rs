@@ -194,7 +194,8 @@ fn conclude(mut report: Report, unanswered: Option<ApiError>, is_late: bool) -> 
 }
 
 /// Returns a warning if the requested history, the period that the advice examines, is at least as long as the
-/// retention. The samples from before that period have then expired, so waiting for more data won't help.
+/// retention. Some advice needs samples from before that period. Those samples have then expired, so waiting for more
+/// data won't help.
 fn beyond_retention(history_ms: i64, limits: &LimitsInForce) -> Option<String> {
     let mut all = limits.limits.iter();
     let retention = all.find(|one| one.limit.name == RETENTION.name)?;

@@ -118,8 +118,9 @@ fn common(periods: &BTreeMap<u64, Period>, members: &[u64], now_ms: i64) -> Resu
         common.since_ms = common.since_ms.max(period.since_ms);
         common.until_ms = common.until_ms.min(period.until_ms);
     }
-    // A removed node may have lost its last reads. The other nodes don't account for this if the node joined and left
-    // between two of their writes. So the period begins only when the removed node's last write has become stale.
+    // A removed node may have lost its last reads. The other nodes normally restart their own periods when a node
+    // leaves, but they don't notice a node that joined and left between two of their writes. So the period begins only
+    // when the removed node's last write has become stale.
     for (_, removed) in periods.iter().filter(|(node, _)| !members.contains(node)) {
         common.since_ms = common.since_ms.max(now_ms.min(removed.until_ms + STALE_AFTER_MS));
     }

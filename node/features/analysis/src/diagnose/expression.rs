@@ -160,9 +160,10 @@ impl Quantity {
         fixed.build()
     }
 
-    /// Returns the quantity with matchers for `labels` added to all of its selectors. The result may be a different
-    /// series, so the caller has to evaluate it to find out. Returns `None` if the expression isn't an instant vector,
-    /// or is nested deeper than `MAX_NARROWED_HEIGHT`.
+    /// Returns the quantity with matchers for `labels` added to all of its selectors. The matchers may change the
+    /// values of the expression, as with `topk`, so the caller has to evaluate the result and compare it with the
+    /// original series. Returns `None` if the expression isn't an instant vector, or is nested deeper than
+    /// `MAX_NARROWED_HEIGHT`.
     pub(super) fn narrowed(&self, labels: &Labels) -> Option<Quantity> {
         if self.expr.height() > MAX_NARROWED_HEIGHT || self.expr.value_type() != ValueType::Vector {
             return None;

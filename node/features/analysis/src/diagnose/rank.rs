@@ -3,8 +3,8 @@
 //! best of them.
 //!
 //! Series of different services are never folded, even though a calling service changes just like the component that it
-//! calls. If no label is known to name the service, any label may name it, so such series are folded only if they are
-//! copies.
+//! calls. If a series has no label that is known to name a service, any of its labels may name the service. Such series
+//! are therefore folded only if they are copies of each other.
 
 use std::collections::HashMap;
 

@@ -308,8 +308,8 @@ fn compared_part(request: &Request, searched: Grid, found: &Finding, time_ms: i6
     if request.after_ms.is_some() {
         end = searched.len;
     }
-    // Trim the range to the subject's values only at the end. The range may begin before a young subject does, because
-    // the other series show their usual variation there.
+    // End the range at the subject's last value, but don't move its start to the subject's first value. If the subject
+    // is young, the time before it began shows the usual variation of the other series.
     let last = (start..end)
         .rfind(|at| !found.values[*at].is_nan())
         .unwrap_or(start);

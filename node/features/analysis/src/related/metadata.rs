@@ -82,7 +82,8 @@ pub(super) async fn all_of_object(
     let in_scopes = terms.join(" and ");
     terms.extend(same_or_none(labels, identity.parts));
     let in_parts = terms.join(" and ");
-    // A selector that was found by `service_name` may cover several workloads, so it is only the fallback.
+    // Ignore `of_streams` if it selects by `service_name`, because such a selector may cover several workloads. It is
+    // then used only if this function finds no lines.
     let is_by_service = of_streams.first().is_some_and(|first| first.name == SERVICE_NAME);
     let of_streams = if is_by_service { &[] } else { of_streams };
 

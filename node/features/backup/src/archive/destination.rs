@@ -86,8 +86,8 @@ impl Known {
         if mutant!("document_decides_archive") {
             return Ok(Known::Listed(Vec::new()));
         }
-        // If a group doesn't respond, its items are missing from this listing. That loses no data, because the backup's
-        // manifest lists everything that a group uploads.
+        // If a group doesn't respond, its items are missing from this listing. That loses no data, because each group's
+        // upload names the group's items, so the backup includes them anyway.
         let items = calls.listing().await?.items;
         Ok(Known::Listed(items.into_iter().take(ITEMS_SOUGHT).collect()))
     }

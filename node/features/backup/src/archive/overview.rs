@@ -31,7 +31,8 @@ pub struct SignalUsage {
     pub limit: &'static Limit,
     /// The value of that limit, in milliseconds.
     pub local_retention_ms: u64,
-    /// The sums over the signal's groups, and the longest time for which one of them is overdue.
+    /// The usage, summed over the signal's groups. The time for which data is overdue isn't a sum, but the maximum over
+    /// the groups.
     pub usage: ArchiveUsage,
     /// The groups that are not counted, because none of their replicas has responded.
     pub missing_groups: Vec<GroupId>,

@@ -34,8 +34,8 @@ pub struct Download<'a> {
 /// The part of one section of a shard's backup that still has to be downloaded.
 struct SectionDownload<'a> {
     prefix: &'a [u8],
-    /// A frame that is written instead of the rows that are not downloaded. Rows are skipped if an earlier attempt has
-    /// already staged them on disk, or if they were replaced.
+    /// The bytes that are written in place of the rows that aren't downloaded. Rows aren't downloaded if an earlier
+    /// attempt has already staged them on disk, or if the split of the shard has replaced them by other rows.
     skip_frame: Option<Bytes>,
     /// The objects with the remaining rows. The first `skipped_rows` rows of the first object are already staged.
     objects: &'a [ObjectRef],

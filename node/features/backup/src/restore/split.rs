@@ -92,7 +92,8 @@ impl<'a> ChildShard<'a> {
     }
 
     /// Whether this child takes the data that the ring assigns to `owner`. If `owner` is a child of a different parent,
-    /// the data goes to the child that has the parent's number, so that a split loses nothing.
+    /// it never reads this parent's backup. Such data goes to the child that has the same shard number as this parent,
+    /// so that a split loses nothing.
     fn takes(&self, owner: GroupId) -> bool {
         let parent = parent_of(self.shard, self.parents);
         let is_sibling = parent_of(owner, self.parents) == parent;

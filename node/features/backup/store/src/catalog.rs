@@ -23,8 +23,8 @@ pub(crate) struct Catalog {
     /// The time that the store's owners have counted on their monotonic clocks. It never runs faster than real time.
     pub(crate) elapsed_ms: u64,
     pub(crate) marks: BTreeMap<BackupId, Marks>,
-    /// Set if the store changed its owner, but the object `owner` couldn't be replaced. Holds the cluster that the
-    /// object names, and the real owner.
+    /// Set if the store changed its owner, but the object `owner` couldn't be replaced. The pair is the former owner,
+    /// which that object still names, and the current owner.
     pub(crate) successor: Option<(String, String)>,
 }
 

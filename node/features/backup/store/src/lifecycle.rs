@@ -137,9 +137,8 @@ impl BackupStore {
                 Choice::Before(until_ms) => until_ms,
                 Choice::Newest | Choice::Named(_) => i64::MAX,
             };
-            // Compare `until_ms` with the manifest's `finished_ms`, and with the time in the backup's name only if the
-            // manifest is damaged. If a clock was ahead, the name can be later than the time at which the backup was
-            // made.
+            // Compare `until_ms` with the manifest's `finished_ms`. Fall back to the time in the backup's name only if
+            // the manifest is damaged, because that time can be too late if a clock was ahead.
             match self.manifest(id).await {
                 Ok(manifest) if manifest.finished_ms > until_ms => {}
                 Err(error) if error.is_damage() && id.0 > until_ms => {}

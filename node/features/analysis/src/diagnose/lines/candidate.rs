@@ -63,8 +63,8 @@ impl Clues {
         near: &Labels,
         changes: &[Change],
     ) -> Clues {
-        /// The number of changes whose labels are used. A notification carries the same number of changes, so it ranks
-        /// the patterns in the same order as a full diagnosis.
+        /// The number of changes whose labels are used. A diagnosis for a notification is limited to the same number of
+        /// changes, so it uses the same changes as a full diagnosis, and ranks the patterns in the same order.
         const BEST_CHANGES: usize = 3;
         let of_changes = changes
             .iter()

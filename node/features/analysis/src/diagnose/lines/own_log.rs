@@ -1,4 +1,5 @@
-//! Decides whether a diagnosis compares Quorate's own log, which changes with every alert that it handles.
+//! Decides whether a diagnosis compares the log lines of Quorate itself. Those lines change with every alert that
+//! Quorate handles.
 
 use crate::diagnose::subject::SubjectQuery;
 use crate::related::identity::services;

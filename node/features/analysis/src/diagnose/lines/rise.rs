@@ -14,7 +14,7 @@ const MIN_RATIO: f64 = 3.0;
 /// periodic jobs.
 const MIN_PEAK_RATIO: f64 = 2.0;
 /// To count as risen, a pattern must also exceed the expected number by this many standard deviations. Noise hardly
-/// reaches that at any onset among 5,000 patterns.
+/// ever reaches this threshold, even if every possible onset of 5,000 patterns is tried.
 pub(super) const MIN_DEVIATIONS: f64 = 4.5;
 /// The minimum number of earlier lines for a pattern to count as steady. Steady patterns are used to estimate how the
 /// traffic has changed.
@@ -165,8 +165,9 @@ impl<'a> History<'a> {
     }
 
     /// Returns the factor by which traffic has grown in the steps `during`, which is at least 1. It is the median
-    /// growth of the service's other steady patterns, or of the tenant's if the service has too few. A sum would be
-    /// inflated by the errors of the incident.
+    /// growth of the service's other steady patterns. If the service has too few, the steady patterns of all services
+    /// are used. The growth of the total number of lines isn't used, because the incident's error lines would inflate
+    /// it.
     fn growth(&self, pattern: &LinePattern, during: Range<usize>) -> f64 {
         let exposure = during.len() as f64 / (during.start - self.first) as f64;
         let ratios = |service: Option<&str>| {

@@ -74,8 +74,8 @@ impl ArchiveStore {
         let mut open = self.open.lock().await;
         if let (None, Some((config, url))) = (&*open, &self.location) {
             *open = match BackupStore::open_for_queries(config, url).await {
-                // Report a lost key instead of damage. Only the headers are damaged, so the error must not advise
-                // discarding data.
+                // Report a lost key instead of damage. Only the store's headers are damaged, and an error about damage
+                // would advise the user to discard data that is intact.
                 Err(error) if error.is_damage() => return Err(StoreError::KeyLost(self.url.clone())),
                 opened => Some(opened?),
             };
