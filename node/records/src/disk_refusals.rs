@@ -16,7 +16,7 @@ const MIN_HISTORY_AGE_MS: i64 = 3_600_000;
 /// A tenant counts as small if the largest tenant has at least this many times as many bytes. Old records of a small
 /// tenant are still accepted, because its senders would drop them after a refusal.
 const LARGEST_PER_SMALL_BYTE: u64 = 16;
-/// The size above which a part is unpacked off the async worker, because it would delay other tasks.
+/// The size above which a part is unpacked off the async worker, because unpacking it would delay other tasks.
 const LONG_PART_BYTES: usize = 16 << 10;
 const NANOS_PER_MILLI: u64 = 1_000_000;
 /// How long a tenant that is refused is asked to wait. Only the next backup frees space.
@@ -84,8 +84,8 @@ fn is_history(node: &Node, store: &Store, fill: &Fill, part: &[u8]) -> bool {
     latest_ns.is_some_and(|latest_ns| is_too_old(latest_ns, oldest_ms, now_ms))
 }
 
-/// Whether a record with the timestamp `time_ns` is too old to displace the records that arrived at `arrival_ms`. It is
-/// if its timestamp is before that arrival, and more than `MIN_HISTORY_AGE_MS` ago.
+/// Whether a record with the timestamp `time_ns` is too old to displace the records that arrived at `arrival_ms`. A
+/// record is too old if `time_ns` is before `arrival_ms`, and also more than `MIN_HISTORY_AGE_MS` before `now_ms`.
 fn is_too_old(time_ns: u64, arrival_ms: i64, now_ms: i64) -> bool {
     let before_ms = arrival_ms.min(now_ms.saturating_sub(MIN_HISTORY_AGE_MS));
     (time_ns / NANOS_PER_MILLI).cast_signed() < before_ms

@@ -59,8 +59,8 @@ pub(crate) async fn run(node: &Node, NodeLogs { log, space }: NodeLogs) {
         let began = Instant::now();
         let space = space.clone();
         let erased = async {
-            // Sync the log with an empty write. A purge needs no sync, so it may still be waiting in the queue of the
-            // journal.
+            // Sync the log with an empty write, so that the purges are on disk before the erasure. A purge causes no
+            // sync of its own, so it may still be waiting in the queue of the journal.
             log.write_rider(Vec::new()).await?;
             run_in_lane(Lane::Low, move || erase(&*space, &purged)).await?
         };

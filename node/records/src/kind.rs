@@ -174,8 +174,8 @@ pub fn store_of(replica: &Replica) -> Option<Arc<Store>> {
     replica.state::<OpenReplica>().map(|open| open.0.store.clone())
 }
 
-/// Returns the bytes of the entries that a replica has applied since its last call of `ReplicaState::flush`, after
-/// which the log is purged.
+/// Returns the bytes of the entries that a replica has applied since its last call of `ReplicaState::flush`. Each such
+/// call is followed by a purge of the log.
 pub(crate) fn log_bytes(replica: &Replica) -> u64 {
     replica
         .state::<OpenReplica>()

@@ -183,7 +183,7 @@ impl Placement {
         self.moves(tenant, key).map(|(_, group)| group)
     }
 
-    /// Returns each group that has ever been assigned a key, with the minute from which that group takes the key's
+    /// Returns each group to which `key` has ever been assigned, with the minute from which that group takes the key's
     /// records. A switch moves keys only to added groups, and moves only as many keys as are needed to give all groups
     /// equal shares.
     fn moves(&self, tenant: &str, key: u128) -> impl Iterator<Item = (u64, GroupId)> {

@@ -177,8 +177,8 @@ impl Reads {
         let services = &self.node.services;
         let holders = || {
             let mut holders = Holders::of(&*services.view.known()?, group, &services.peers)?;
-            // Skip unresponsive nodes. During an election, all other replicas fail, so the read would end up at the
-            // frozen leader and hang until its deadline.
+            // Skip unresponsive nodes. If the leader's node freezes, reads at all other replicas fail until a new
+            // leader is elected. The read would then be sent to the frozen node, and hang there until its deadline.
             holders.retain(|node| !services.peers.is_unresponsive(node));
             Ok(holders)
         };
@@ -334,8 +334,8 @@ impl Reads {
             let reader = store.reader(&read.tenant, stop).reserving(reserve);
             let answered = S::execute(reader.admitting(admit), &read.query, query_bytes);
             ending.end();
-            // If the read was refused memory, return that error. A search would otherwise treat the refusal like a
-            // timeout, and hide it.
+            // If the read was refused memory, return that error instead of the result. A search treats such a refusal
+            // like a timeout and returns what it has found, so the client wouldn't learn of the refusal.
             refusal.get().cloned().map_or(answered, Err)
         }));
         let ended = match tokio::time::timeout_at(attempt.after(ARCHIVE_SHARE).into(), &mut running).await {

@@ -489,8 +489,8 @@ impl AccessControl {
             Refusal::Missing => ErrorCode::Unauthenticated,
             // The credential may be valid, so the client should retry.
             Refusal::Throttled | Refusal::Oidc(TokenError::Unreachable) => ErrorCode::CredentialRefused,
-            // This code makes the sender keep its samples and retry, until it gets another token or this node learns of
-            // the new token.
+            // This error code makes the sender keep its samples and retry, until the sender gets another token or this
+            // node learns of the token that was sent.
             _ if need == Need::Tenant(Role::Write) => ErrorCode::CredentialRefused,
             _ => ErrorCode::Unauthenticated,
         };

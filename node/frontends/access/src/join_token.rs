@@ -20,8 +20,8 @@ pub struct JoinToken {
 }
 
 impl JoinToken {
-    /// Creates a token for a cluster whose `ca.crt` is `authorities`. That is `None` if the cluster uses no
-    /// certificates.
+    /// Creates a token for a cluster. `authorities` is the content of the cluster's `ca.crt`, or `None` if the cluster
+    /// uses no certificates.
     pub fn random(authorities: Option<&[u8]>) -> JoinToken {
         let letters = rand::rng().sample_iter(Alphanumeric).take(SECRET_LENGTH);
         JoinToken {

@@ -16,8 +16,8 @@ const SPAN_MS: i64 = 3_600_000;
 const MAX_PER_SENDER: usize = 32;
 /// The maximum length of each text in a record. It is small enough that [`MAX_RECORDS`] records fit into one message.
 const MAX_TEXT_BYTES: usize = 256;
-/// The texts that stand for the request and for the reason in the record that a sender's refusals share once it has
-/// exceeded `MAX_PER_SENDER`.
+/// The placeholders for the request and the reason in a shared record. Once a sender has `MAX_PER_SENDER` records, its
+/// further refusals are counted in that one record.
 const REST: [&str; 2] = ["other requests", "too many kinds to list"];
 
 /// Who has sent a refused request.

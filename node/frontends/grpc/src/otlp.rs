@@ -68,8 +68,8 @@ impl<const SIGNAL: u8> Service<http::Request<Body>> for OtlpService<SIGNAL> {
             };
             let response = grpc.unary(service_fn(export), request).await;
             Ok(match Status::from_header_map(response.headers()) {
-                // `OutOfRange` is tonic's code for a message that is too large. Replace the code, because exporters
-                // would retry such a message forever.
+                // `OutOfRange` is tonic's status code for a message that is too large. Exporters retry after
+                // `OutOfRange`, and would resend the message forever, so respond with `ResourceExhausted` instead.
                 Some(status) if status.code() == Code::OutOfRange => {
                     Status::resource_exhausted(status.message()).into_http()
                 }

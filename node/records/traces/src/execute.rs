@@ -99,8 +99,8 @@ pub(crate) fn execute(
     answered.map_err(|error| read_error(&SPANS, &error))
 }
 
-/// Evaluates a metrics query on this replica. The outer error refuses the query, and the inner one is a failure of the
-/// read.
+/// Evaluates a metrics query on this replica. The outer error means that the query is invalid or exceeds a limit. The
+/// inner error means that reading the store has failed.
 fn aggregate(
     query: &MetricsQuery,
     source: &Searched<'_>,

@@ -60,8 +60,8 @@ pub(crate) fn join_pages(mut pages: Vec<(Vec<Span>, bool)>) -> (Vec<Span>, bool)
     if pages.len() <= 1 {
         return pages.pop().unwrap_or_default();
     }
-    // Stop at the earliest end of a truncated page, because that part may have more spans that sort before those of
-    // other parts.
+    // Among the pages that have more spans to follow, find the one that ends first, and end the joined page there. The
+    // spans that follow that page may sort before the remaining spans of the other pages.
     let cut = pages.iter().filter(|(_, has_more)| *has_more);
     let last = cut.filter_map(|(spans, _)| spans.last().map(position)).min();
     let mut spans = ordered(pages.into_iter().flat_map(|(spans, _)| spans).collect());

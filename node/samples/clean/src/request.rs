@@ -167,8 +167,9 @@ impl Request<'_> {
             }
         }
         // If all of a replica's samples are too far in the future, use this node's clock in place of their timestamps.
-        // This is only a last resort: each time that a standby resends its request, the clock gives a later time, so
-        // the elected replica never gets past that request.
+        // This is only a last resort, because a standby may have to resend such a request indefinitely. Its request is
+        // held back until the elected replica is past the request's time, and each resend gets a later time from the
+        // clock.
         for (server, newest_ms) in &mut request.servers {
             if *newest_ms == i64::MIN && ahead.contains(server) {
                 *newest_ms = now_ms;
@@ -337,8 +338,8 @@ impl Request<'_> {
             .write
             .store(self.protocol, &self.inputs_caller(), inputs)
             .await;
-        // A message about a limit may end with the name of the inputs' tenant. Remove the suffix from that name,
-        // because limits are set for the real tenant.
+        // A message about a limit may end with the name of the tenant that stores the inputs, which is the real
+        // tenant's name plus `INPUTS_SUFFIX`. Remove the suffix, because limits are set for the real tenant.
         let refusals = outcome
             .report
             .rejections

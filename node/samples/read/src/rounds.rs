@@ -28,8 +28,8 @@ const ROUND_BYTES: usize = 8 << 20;
 /// Shards are read concurrently only after a round has waited at least this long, because shorter waits leave little to
 /// gain.
 const LONG_WAIT: Duration = Duration::from_millis(20);
-/// The minimum CPU time per shard from which shards are read on several threads. Below it, starting and joining a
-/// thread takes longer than the read.
+/// Shards are read on several threads only if each takes at least this much CPU time. For a shorter read, starting and
+/// joining a thread takes longer than the read itself.
 const WORK_FOR_THREADS: Duration = Duration::from_micros(300);
 
 /// Calls `read` for each of `shards`, and yields the results in the same order. Shards that are already known to be

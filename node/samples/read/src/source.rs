@@ -265,8 +265,9 @@ impl Source for ClusterSource {
         let evaluated = self.runtime.block_on(unless_aborted(request.abort, evaluated));
         let has_baseline = || query.expr.calls(FunctionSpec::has_baseline);
         match evaluated {
-            // Read the series instead. The engine has to hit the failure itself, so that it can treat it as a gap in
-            // the history.
+            // An execution error in the history of a function such as `anomaly_score` is only a gap in that history.
+            // The engine can treat it as a gap only if it meets the error itself, so read the series instead of pushing
+            // the part down.
             Err(error) if error.code == ErrorCode::Execution && has_baseline() => Ok(None),
             other => other.map_err(SourceError::new),
         }

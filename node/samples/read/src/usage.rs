@@ -24,7 +24,8 @@ const MAX_BYTES: usize = 32 << 20;
 const MAX_TENANTS: usize = 10_000;
 /// One tenant may use `1 / TENANT_SHARE` of the entries that [`Usage::limit_entries`] allows.
 const TENANT_SHARE: usize = 4;
-/// Stored entries count towards the limits for this long, which bounds the number of series that store them.
+/// How long an entry that has been stored is kept after its last read, and so counts towards the limits. Each entry is
+/// stored as a series, so this bounds the number of such series.
 const KEPT_MS: i64 = 24 * 60 * 60 * 1_000;
 
 /// What was read.

@@ -109,8 +109,8 @@ pub async fn purge_after_flush(group: &Group, flushed: Result<Option<u64>, impl 
     }
 }
 
-/// Purges the flushed entries except for the last one. This includes the `KEEP_ENTRIES` that are normally kept, because
-/// they may hold deleted samples.
+/// Purges all flushed entries except for the last one. Even the `KEEP_ENTRIES` entries that are normally kept are
+/// purged, because they may hold deleted samples.
 pub(crate) async fn purge_flushed(replica: &ShardReplica) {
     let flushed = replica.storage().durable().position.map_or(0, |at| at.index);
     purge_through(replica.group(), flushed.saturating_sub(1)).await;

@@ -59,8 +59,8 @@ impl CompactionStats {
 
 /// Frees the disk space that the purged entries of a node's logs still take.
 pub trait LogSpace: Send + Sync {
-    /// Closes the journal's current segment, so that everything that was written so far can be removed after it is
-    /// purged.
+    /// Closes the journal's current segment. Only closed segments can be removed, so this allows all entries that were
+    /// written so far to be removed once they are purged.
     fn close_segment(&self);
     /// Removes the closed segments now, including those with entries that are not purged. Returns `false` if it has to
     /// be called again. This call blocks.

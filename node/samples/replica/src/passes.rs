@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use quorate_raft_log::ReplicaId;
 
 /// The limit on the memory of a shard's tombstones. At this size, which is about 180,000 deletions of one series each,
-/// the shard's leader holds further deletions back. The tombstones take less space than this in the meta row, which has
-/// to fit into a frame of a snapshot.
+/// the shard's leader holds further deletions back. The tombstones are stored in the meta row, which has to fit into a
+/// frame of a snapshot. They take less space in that row than in memory.
 pub const MAX_TOMBSTONE_BYTES: u64 = 32 << 20;
 /// If a shard's tombstones take at least this much memory, passes are not throttled, so that deletions seldom have to
 /// wait.

@@ -87,8 +87,8 @@ pub async fn run_flushes(
         let unflushed: u64 = all.iter().map(|replica| replica.unflushed_bytes()).sum();
         let still_holds = |(at, bytes): (Instant, u64)| bytes == unflushed && at.elapsed() < QUIET_INTERVAL;
         if has_news || !found_nothing.is_some_and(still_holds) {
-            // The step that ends a pass doesn't search for merges. So a step counts as a fruitless search only if the
-            // merges were idle before it too.
+            // A call of `step` that ends a pass leaves the merges idle without having searched for new ones. So the
+            // call counts as a search that found nothing only if the merges were already idle before it.
             let was_idle = merges.is_idle();
             merges.step(&all).await;
             found_nothing = (was_idle && merges.is_idle()).then(|| (Instant::now(), unflushed));

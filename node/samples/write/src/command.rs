@@ -101,9 +101,9 @@ impl ShardCommands {
     /// Writes the limits that this node knows into the log of each of `shards`, so that no shard keeps enforcing older
     /// limits.
     ///
-    /// The request names no tenant, so the shards don't report their quotas. A report is valid only in the current
-    /// epoch, so concurrent changes of limits would keep voiding each other's reports. The first write that needs quota
-    /// asks for the reports instead.
+    /// The request names no tenant, so the shards don't report their quotas. Asking for reports here would be
+    /// unreliable: a report is valid only in the current epoch, so concurrent changes of limits would keep voiding each
+    /// other's reports. The first write that needs quota asks for the reports instead.
     pub async fn spread_limits(
         &self,
         shards: impl Iterator<Item = u32>,

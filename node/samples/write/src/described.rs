@@ -1,5 +1,5 @@
 //! Remembers the metric families whose metadata was stored recently. Remote write 2.0 sends metadata with every series,
-//! but it is enough to store it occasionally, which is how often remote write 1.0 sends it.
+//! but it is enough to store it occasionally. Remote write 1.0 also sends it only occasionally.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};

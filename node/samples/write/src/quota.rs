@@ -297,8 +297,8 @@ impl Quotas {
     }
 
     /// Returns a tenant's quota according to the shard's log, in the epoch of `view`. If the tenant has no quota in
-    /// that epoch yet, one is proposed first, which equals its current number of series. So the number that is reported
-    /// to the meta group stays valid.
+    /// that epoch yet, this first proposes a quota that equals the tenant's current number of series. The shard then
+    /// can't exceed that number, so it stays valid after it is reported to the meta group.
     async fn held(&self, replica: &ShardReplica, tenant: &str, view: &View) -> Result<HeldQuota, ApiError> {
         let epoch = view.quota_epoch();
         if let Some(held) = replica.storage().held_quota(tenant, epoch) {

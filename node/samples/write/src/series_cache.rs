@@ -236,8 +236,8 @@ impl LookUp<'_> {
             return Some(known);
         }
         if let Some(position) = young.find(key) {
-            // Either this series replaced another, or a new run of consecutive entries begins here. The two guesses
-            // cover both cases.
+            // Either this series has replaced the expected one, or a new run of consecutive entries begins at
+            // `position`. `expected` is the guess for the first case, and `strayed` for the second.
             self.expected += 1;
             self.strayed = position + 1;
             return young.at(position, key);

@@ -51,8 +51,8 @@ pub(super) fn has_too_many_groups(claims: &Map<String, Value>, config: &OidcConf
     find(claims, &config.groups_claim).is_none() && (is_elsewhere.is_some() || is_flagged)
 }
 
-/// Adds to the ID token's `claims` those claims of the userinfo endpoint that it lacks. `email_verified` is kept only
-/// if it came with the same `email`, so that it can't vouch for another address.
+/// Adds the claims from the userinfo endpoint, `info`, that the ID token's `claims` lack. An `email_verified` claim is
+/// kept only if it came with the resulting `email`, so that it can't vouch for another address.
 pub(super) fn add_missing(claims: &mut Map<String, Value>, mut info: Map<String, Value>) {
     if !claims.contains_key(EMAIL) {
         claims.remove(EMAIL_VERIFIED);

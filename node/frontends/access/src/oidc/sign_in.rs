@@ -103,12 +103,12 @@ pub enum SignInError {
     /// The ID token is not for this sign-in.
     #[error("the identity provider's response is not valid: {0}")]
     Invalid(&'static str),
-    /// The provider has signed the ID token, but it breaks a rule of OpenID Connect.
+    /// The ID token has a valid signature, but breaks a rule of OpenID Connect.
     #[error("the ID token {why:.700}")]
     Irregular {
         /// The person's name in the audit log.
         who: String,
-        /// The violation, worded as the end of the error's sentence about the token.
+        /// The violation, worded so that it continues the sentence "the ID token …".
         why: String,
     },
     /// The person is known, but gets no session.

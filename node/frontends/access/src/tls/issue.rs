@@ -380,7 +380,8 @@ pub(super) fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         fs::rename(&aside, path)?;
-        // The folder is synced too, because a joining node couldn't get its key back after a power cut.
+        // Sync the folder too. Otherwise a power cut could undo the rename, and a joining node would lose its key, of
+        // which there is no other copy.
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
         File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
     };

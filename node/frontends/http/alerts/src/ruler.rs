@@ -158,8 +158,8 @@ pub(crate) async fn put<D: Dialect>(
     respond(put.await)
 }
 
-/// Refuses a group with an outdated revision before the change is audited. The leader would refuse it too, but by then
-/// the audit log would name its sender as the author.
+/// Refuses a group with an outdated revision before the change is audited. The leader would refuse the change too, but
+/// by then the audit log would already name the sender as the author of a change that was never made.
 async fn refuse_outdated<D: Dialect>(
     app: &App,
     call: &RulerCall,

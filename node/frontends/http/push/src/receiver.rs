@@ -104,7 +104,7 @@ struct Push<'a> {
     body_outcome: &'a mut BodyOutcome,
 }
 
-/// What decoding the body has found out that the response needs.
+/// The results of decoding the body that are needed to build the response.
 #[derive(Default)]
 struct BodyOutcome {
     decoded: Decoded,

@@ -68,7 +68,7 @@ struct ZabbixAccepted {
 
 pub(super) struct Reply {
     pub(super) dialect: Dialect,
-    /// For OpenTelemetry: whether the response is JSON rather than protobuf, like the request.
+    /// For OpenTelemetry: whether the request was JSON rather than protobuf. The response has the same format.
     pub(super) is_json: bool,
     /// For OpenTelemetry: the number of data points in the request.
     pub(super) points: u64,

@@ -179,8 +179,8 @@ pub(super) async fn refused(need: Need, error: &ApiError, request: Request) -> R
         _ => response::failure(error),
     };
     if error.code == ErrorCode::Unauthenticated {
-        // Don't offer `Basic` to the web UI. It asks for credentials itself, and the browser would show its own dialog
-        // first.
+        // Don't offer `Basic` to the web UI. The web UI asks for credentials itself, and a `Basic` challenge would make
+        // the browser show its own login dialog first.
         let headers = response.headers_mut();
         if !head.headers.contains_key(PAGE_HEADER) {
             let basic = HeaderValue::from_static("Basic realm=\"quorate\", charset=\"UTF-8\"");

@@ -32,8 +32,8 @@ pub(super) fn add_headers_for_writes(origin: HeaderValue, headers: &mut HeaderMa
 #[derive(Debug)]
 pub(super) enum Origins {
     All,
-    /// The origins that match a pattern. `None` stands for an invalid pattern, and matches nothing. The configuration
-    /// check rules that case out.
+    /// The origins that match a pattern. `None` stands for an invalid pattern, and matches nothing. It doesn't occur in
+    /// practice, because a configuration with an invalid pattern is refused.
     Matching(Option<GoRegex>),
 }
 
@@ -50,8 +50,7 @@ impl Origins {
         !origin.is_empty() && self.allowed_origin(origin).is_some()
     }
 
-    /// Like [`Origins::contains`], except that the pattern `.*`, which allows all origins there, matches only localhost
-    /// here.
+    /// Like [`Origins::contains`], except that the pattern `.*` matches only localhost instead of every origin.
     pub(super) fn lists(&self, origin: &HeaderValue) -> bool {
         match self {
             Origins::All => {

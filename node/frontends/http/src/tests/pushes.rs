@@ -19,7 +19,7 @@ struct Sender {
 }
 
 const fn plain(path: &'static str, body: &'static str) -> Sender {
-    // Of the agents, Fluentd retries after the fewest statuses, so these are its statuses.
+    // `resends_after` has the statuses after which Fluentd retries, because all other agents retry after these too.
     Sender {
         path,
         body,

@@ -121,7 +121,8 @@ impl Call {
         };
         let wanted = ids.len();
         let mut total_bytes = 0;
-        // A single trace skips `small_traces`, because only `trace` asks the archive for a missing parent span.
+        // Read a single trace with `trace` instead of `small_traces`, because only `trace` searches the archive for a
+        // missing parent span.
         let small = if wanted == 1 {
             vec![None]
         } else {

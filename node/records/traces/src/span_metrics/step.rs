@@ -50,8 +50,8 @@ impl Step {
     }
 
     /// Returns the step after `checkpoint`, or `None` if that step would have neither new spans nor calls to check for
-    /// answers. Empty steps are skipped because their checkpoints are log entries too, so an idle group would never
-    /// stop writing. `revision` is the revision of the documents.
+    /// answers. Such empty steps are skipped because the checkpoints of a step are log entries too: an idle group would
+    /// otherwise never stop writing. `revision` is the revision of the meta group's documents.
     pub(super) fn next(
         store: &Store,
         checkpoint: Checkpoint,
@@ -140,8 +140,8 @@ impl Step {
             && extension.level_8_after_index.is_some()
         {
             arrivals.unfinished = Some(extension.delayed_after_index + 1..=extension.delayed_through_index);
-            // Look back three times the pairing time. Each of the two spans of an edge may have two copies, and these
-            // four copies may arrive a minute after each other.
+            // Look back three times the pairing time. Each of the two spans of an edge may have two copies, and each of
+            // these four copies may arrive up to one pairing time after the previous one.
             arrivals.lookback_ms = 3 * PAIRING_MS;
         }
         arrivals

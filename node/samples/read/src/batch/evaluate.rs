@@ -19,7 +19,8 @@ use crate::session::Level;
 use crate::tier::Tier;
 
 /// The maximum number of series that a selector of a batched part may match in one shard. A part that exceeds it is
-/// left out of the batch. The index shows this before any sample is read, so no evaluation is wasted.
+/// left out of the batch. The number of matches is known from the index before any sample is read, so no evaluation is
+/// wasted.
 pub(super) const MAX_SERIES: u64 = 1_000;
 
 /// Which replica a batch reads, and within which limits.

@@ -215,9 +215,10 @@ fn longest_run(steps: Steps, reach: Reach, cut_ms: i64, changed: &[(i64, i64)]) 
 
 /// Evaluates the steps before and after `holds`, which are the valid cached steps, and joins the results.
 ///
-/// Returns `None` if the query has to be evaluated as a whole, which is the case if `plain` rejects a result, or if the
-/// evaluation fails with an execution error or at a limit. Annotations apply to all steps together, and the client
-/// should get the error that the whole query would give.
+/// Returns `None` if the query has to be evaluated as a whole. That is the case if `plain` rejects a result, for
+/// example because it has warnings or infos, which apply to all steps together. It is also the case if the evaluation
+/// fails with an execution error or at a limit, because the client should get the error that the whole query would
+/// give.
 fn complete(
     cached: &CachedResult,
     holds: Steps,

@@ -17,8 +17,8 @@ use quorate_statistics::history::{HISTORY, HOUR};
 
 /// Fits that weren't used for this long are dropped, unless they are pinned.
 const IDLE: Duration = Duration::from_secs(15 * 60);
-/// Like `IDLE`, but for pinned fits. A rule also pins the fits of the next period, which can be needed two periods
-/// later.
+/// Like `IDLE`, but for pinned fits. It is longer than two periods, because a rule also pins the fits of the next
+/// period, and that period ends up to two periods after they were pinned.
 const PINNED_IDLE: Duration = Duration::from_secs(250 * 60);
 /// How often the store looks for idle fits.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);

@@ -141,7 +141,8 @@ mod tests {
 
     #[test]
     fn the_deltas_of_a_backfill_get_a_part_of_their_own() {
-        // The count `a` is stored under the name `a_total` too, so both series are in one shard.
+        // The count `a` is stored under the name `a_total`, which is also the gauge's name. So both series are in one
+        // shard.
         let body = r#"{"series":[{"metric":"a","type":"count","points":[[1,2]]},
                                  {"metric":"a_total","type":"gauge","points":[[1,2]]}]}"#;
         let mut batch = decoded(body);

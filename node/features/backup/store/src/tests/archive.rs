@@ -151,7 +151,8 @@ async fn an_item_shares_the_objects_of_a_backup_and_mends_a_damaged_one() {
     assert!(matches!(read(1), Err(ArchiveError::Lost(_))));
     std::fs::write(file_of(&fixture, &store, &rows(1)), b"cut").unwrap();
     assert!(matches!(read(0), Err(ArchiveError::Lost(_))));
-    // The second upload repairs the objects. They get new salts, which the directory of the first upload doesn't have.
+    // The second upload repairs the objects, which gives them new salts. An item's directory records the salts, so the
+    // resulting item differs from the first one.
     assert_ne!(upload(&store, &[rows(1), rows(2)]).await.0, item);
     assert_eq!(read(1).unwrap().0, rows(2).as_bytes());
 }

@@ -85,7 +85,8 @@ async fn whichever_request_fails_every_finished_backup_is_whole() {
     }
     let mut was_change = false;
     for (failing, arrives) in (1..).flat_map(|failing| [(failing, false), (failing, true)]) {
-        // Skip the second variant for a read, because it makes no difference whether a failing read takes effect.
+        // If the failing request is a read, skip the run with `arrives` set, because it makes no difference whether a
+        // failing read takes effect.
         if arrives && !was_change {
             continue;
         }

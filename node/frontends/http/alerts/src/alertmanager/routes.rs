@@ -81,9 +81,10 @@ const POSTED_SILENCE: Schema = Named(
 
 /// Also serves a route below the prefixes that Grafana needs.
 ///
-/// When Grafana treats the node as Mimir, it adds `/alertmanager` to the data source's URL. In that mode, its data
-/// source test fails if Alertmanager's own paths also respond directly below that URL. So the test passes only with the
-/// prefix `/mimir`.
+/// When Grafana treats the node as Mimir, it appends `/alertmanager` to the data source's URL, which may end in
+/// `/alertmanager` or in `/mimir`. In that mode, Grafana's test of the data source fails if Alertmanager's own paths,
+/// such as `/api/v2/status`, also respond directly below the data source's URL. They do below `/alertmanager`, so the
+/// test passes only with a URL that ends in `/mimir`.
 fn for_grafana_too(route: Route) -> Route {
     route.also_below("/alertmanager").also_below("/mimir")
 }

@@ -126,7 +126,7 @@ struct Feature {
 }
 
 /// Reports an active licence, and support for lifecycle policies. Logstash and Beats write only to a server that has a
-/// licence, and they check for that support.
+/// licence, and they also check whether it supports lifecycle policies.
 pub(super) async fn license() -> Json<LicenseInfo> {
     Json(LicenseInfo {
         license: License {
