@@ -236,8 +236,8 @@ fn the_first_node_loses_its_disk(has_certificates: bool) {
     cluster.wipe(1);
     cluster.run(1);
     if !has_certificates {
-        // Without certificates, the empty node might be an unrelated server. So it neither bootstraps a cluster nor
-        // replaces the member.
+        // Without certificates, the cluster can't tell the empty node from an unrelated server. So the empty node
+        // doesn't replace the member, and it doesn't bootstrap a cluster either.
         wait_until("the first node's advice", || {
             cluster.log(1).contains("start it with --join")
         });

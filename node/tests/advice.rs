@@ -53,8 +53,8 @@ fn value(nodes: &Nodes, node: u64, query: &str) -> Option<f64> {
     instant_value(nodes.http(node), query)
 }
 
-/// Asks node 1 for advice. Before that, node 2 reads a new metric, so that node 2 stores its record of reads now
-/// instead of after ten minutes.
+/// Asks node 1 for advice. Before that, node 2 queries a metric name that it has never read. A new name makes a node
+/// store its record of reads within seconds, instead of after ten minutes.
 fn advise(nodes: &Nodes, history: &str) -> Option<Report> {
     static ROUND: AtomicU32 = AtomicU32::new(0);
     value(
@@ -151,7 +151,7 @@ fn follow(nodes: &Nodes, report: &Report, scrape_config: &str) {
 
     let [dropping, summing] =
         ["pushed.unused", "user of requests_total"].map(|subject| &line(report, subject).action);
-    // The only change to the snippet is a shorter window, which saves two minutes.
+    // The snippet is changed only to shorten the window and `delay`, which saves the test two minutes of waiting.
     let summing = summing.replace("interval: 1m", "interval: 1s");
     nodes.apply("cleaning apply", &format!("{dropping}\n{summing}\n  delay: 2s\n"));
     let mut count = 0.0;

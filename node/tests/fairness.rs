@@ -132,8 +132,9 @@ fn the_limits_on_queries_hold_for_one_tenant_and_not_for_another() {
     assert_response(ask(address, "busy", &ranges(3_602)[0]), 200, "");
 }
 
-/// No node holds every shard, so queries and rules also need permits for their parts on the other nodes. The flood
-/// never frees a permit, so any request that succeeds during the flood has not waited for one.
+/// No node holds every shard, so queries and rules also need permits for their parts on the other nodes. The queries of
+/// the flood never end, and so never free a permit. A request that succeeds during the flood therefore can't have
+/// waited for one of their permits.
 #[test]
 #[ignore = "long: make test-long"]
 fn a_flood_of_queries_delays_neither_another_tenant_nor_any_rule() {

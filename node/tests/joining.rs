@@ -107,7 +107,7 @@ fn a_token_admits_one_node_however_often_it_is_killed() {
     let second = Machine::new(root.join("second"), &first.grpc);
 
     // A directory in the place of this file keeps the authority from recording its signature. So the token gets used up
-    // without a certificate being issued, and the node is then killed.
+    // without a certificate being issued. The test then kills the joining node.
     let obstacle = root.join("certificates/authority/signed.new");
     fs::create_dir(&obstacle).unwrap();
     let killed = second.start(token);

@@ -2,8 +2,9 @@
 
 use crate::support::{Cluster, float_series, get, now_ms, remote_write, wait_until};
 
-/// The alert about a shortage of memory reads these metrics, so they must still be stored. Each node stores some of
-/// them as a leader, and forwards the others to a leader that is short of memory too.
+/// The alert about a shortage of memory reads the nodes' own metrics, so these must be stored even during a shortage.
+/// The test covers both paths: each node stores some of its metrics as a leader, and forwards the rest to the other
+/// node, which is short of memory too.
 #[test]
 fn nodes_that_are_short_of_memory_store_their_own_metrics_and_nothing_else() {
     let settings = [

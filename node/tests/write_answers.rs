@@ -292,8 +292,8 @@ async fn a_stream_of_writes_hears_that_its_node_stops() {
     stopped.await.unwrap();
 }
 
-/// Checks that a shard doesn't advance its retention watermark with the default retention of 15 days when it applies
-/// the entry that first sets its configured retention.
+/// Checks the entry that first sets a shard's retention to the configured value. When the shard applies that entry, it
+/// must not advance its retention watermark according to the default retention of 15 days.
 #[test]
 fn a_new_cluster_takes_samples_as_old_as_its_retention() {
     let cluster = Cluster::temporary(1, &[("QUORATE_LIMITS_RETENTION", "45d")]);

@@ -242,8 +242,8 @@ fn headers_that_are_written_again_open_with_the_key_that_all_nodes_have() {
     let mut nodes = store.nodes(&LIMITS).bootstrapped(2, 2);
     import(&nodes, "first");
     nodes.run("backup create");
-    // Each node's key file begins with a key that the other node lacks, so it doesn't matter which node coordinates the
-    // next backup.
+    // Each node's key file begins with a key that the other node lacks. So whichever node coordinates the next backup,
+    // it must not write the headers with its first key.
     for node in [1, 2] {
         let keys = store.path(&format!("keys-{node}"));
         fs::write(

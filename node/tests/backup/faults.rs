@@ -174,8 +174,8 @@ fn a_store_that_is_gone_stops_deletions_and_no_writes() {
 fn a_change_that_is_repeated_after_a_timeout_uses_the_backup_of_its_first_attempt() {
     let store = Store::directory();
     let nodes = store.nodes(&["--store-bytes-per-second=1MiB"]).bootstrapped(1, 1);
-    // Only the first attempt has a short timeout. If a repeated attempt timed out just before it made its change, the
-    // attempt after it would cause another backup.
+    // Only the first attempt of each change has a short timeout. If the second attempt could time out too, it might do
+    // so just before it makes the change, and a third attempt would then cause another backup.
     let time_out = |job: &str, change: &str| {
         write(&nodes, 1, job, 20_000);
         nodes.assert_refused(&format!("{change} --timeout 1s"), "repeat the command");

@@ -81,7 +81,8 @@ fn backups_that_stop_are_reported_until_they_are_disabled() {
     std::fs::write(&file, on_request.replace("\"0s\"", "\"1h\"")).unwrap();
     let mut nodes = store.nodes(&[]).bootstrapped(1, 1);
     await_backup(&nodes);
-    // This request ensures that the leader has recorded the schedule, which it does before it takes a request.
+    // The leader records the schedule before it takes any request for a backup. So once this command has returned, the
+    // schedule is recorded.
     nodes.run("backup create");
     nodes.assert_refused("backup disable", "still makes backups");
     let invited = nodes.try_run("cluster invite --host 127.0.0.1").stderr;

@@ -46,7 +46,8 @@ fn lines_are_restored_once_and_equal_ones_as_often_as_they_were_stored() {
     assert_eq!(exported(&restored, "default").len(), 19_994);
 }
 
-/// Each line is stored twice on purpose, so that both a lost request and a repeated request change the result.
+/// Each line is stored twice on purpose, so that the result is wrong if a request of the restore is lost, and also if a
+/// request is repeated.
 #[test]
 #[ignore = "long: make test-long"]
 fn restores_that_overlap_and_are_cut_off_by_kills_add_each_line_once() {

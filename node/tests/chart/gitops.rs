@@ -106,7 +106,8 @@ fn conda_a_change_of_any_value_changes_an_object_that_is_no_hook() {
             unnoticed.push(pointer);
         }
     }
-    // Only `enabled` changes no object. It is meant for a parent chart, and this chart refuses any other setting of it.
+    // `enabled` is the only value for which no setting changes an object. It is meant for a parent chart, and this
+    // chart refuses to render if `enabled` is false.
     assert_eq!(unnoticed, ["/enabled"]);
 }
 

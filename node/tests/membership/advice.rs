@@ -37,8 +37,8 @@ fn a_node_can_be_stopped_only_while_the_others_have_a_quorum() {
     nodes.run("cluster can-stop 1 --wait 1m");
     load.finish();
 
-    // Node 4 will have no voter. But once the majority is lost, the node that is asked can't know whether that is still
-    // true, so the check must fail.
+    // Node 4 is drained, so it has no voter and would be safe to stop. But once the majority is lost, the node that is
+    // asked can't know whether node 4 has got a voter since. So `cluster can-stop` must fail.
     nodes.run("cluster set rebalance=false");
     nodes.join(4);
     nodes.run("cluster drain 4");

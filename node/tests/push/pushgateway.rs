@@ -99,7 +99,8 @@ fn a_group_beyond_a_lowered_limit_stops_no_other_and_can_end() {
     let dir = tempfile::tempdir().unwrap();
     let mut settings = vec![("QUORATE_WRITE_REQUEST_TIMEOUT", "60s")];
     let cluster = Cluster::start_with(dir.path(), 1, &settings);
-    // With the padding, the stale markers don't fit into one write either.
+    // After the restart below, the large groups exceed the lowered size limit of a request. The padding makes even
+    // their stale markers too large for one write.
     pad_series(&cluster, dir.path());
     let large = Vec::from_iter((0..100).map(|at| format!("large{{at=\"{at:01000}\"}} 1\n"))).concat();
     assert_eq!(post(cluster.http(0), "deleted?ttl=1h", &large), 200);

@@ -507,8 +507,8 @@ impl Site for Model {
         }
     }
 
-    /// Stops a node. At random, the node is admitted just before it stops, so that its new replicas never become
-    /// voters.
+    /// Stops a node. Half of the time, `admit` runs first. That models a node that is stopped right after its
+    /// admission, before its new replicas have become voters.
     fn stop(&mut self, node: u64) {
         if self.processes.contains_key(&node) && self.nonce().is_multiple_of(2) {
             self.admit();

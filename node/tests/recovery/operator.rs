@@ -400,7 +400,9 @@ impl<'a, S: Site> Operator<'a, S> {
         });
     }
 
-    /// Brings the whole cluster back, on the directories that it used last. Volumes can then come back one at a time.
+    /// Brings the whole cluster back, on the directories that it used last. If the cluster has copies of its data, each
+    /// node that has an older directory of this cluster on its volume then switches back to that volume, one node at a
+    /// time.
     fn bring_all_back(&mut self) {
         let members = self.members();
         for &node in &members {

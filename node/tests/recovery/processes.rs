@@ -285,8 +285,9 @@ impl Site for Processes {
         let has_recovered = self.try_recover(node, &others, " --yes --no-backup");
         let is_ready = self.becomes_ready(node);
         let mut series = 0;
-        // The recovery does nothing in two cases. If the directory was never filled, there is no data to query. If the
-        // node was the sole survivor of an earlier recovery, it becomes ready by itself and can be queried.
+        // `has_recovered` is false in two cases. Either the directory was never filled, and there is no data to query.
+        // Or the node was the sole survivor of an earlier recovery, in which case it becomes ready by itself and can be
+        // queried.
         if has_recovered || is_ready {
             series = wait_for("the series of a disk", || self.query(node));
         }

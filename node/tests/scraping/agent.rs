@@ -33,8 +33,8 @@ fn what_a_killed_agent_has_buffered_arrives() {
     };
     let files = || std::fs::read_dir(node.dir.path().join("buffer")).map_or(0, Iterator::count);
     let agent = start(format!("--url http://{server} --scrape jobs.yml"));
-    // Seven files prove that at least two scrapes are buffered: one file is the lock, one is for the host, one may be
-    // unfinished, and each scrape spans at most two.
+    // Seven files prove that at least two scrapes are buffered. One file is the lock, one holds the host's metrics, and
+    // one may be unfinished. That leaves four files, and a scrape takes at most two.
     wait_until("a filled buffer", || files() >= 7);
     drop(agent);
 

@@ -79,7 +79,8 @@ pub(super) async fn join(
         relays: config.peer_relay,
         http_scheme: tls.http_scheme(),
     };
-    // The server stops with all other tasks, because nothing else would stop it while the node is still starting.
+    // The gRPC server gets the token that cancels all tasks, so that it stops even if the shutdown begins while the
+    // node is still starting.
     let server = tasks.stopping().clone();
     let serving = grpc::serve(port, cells.clone(), server);
     tasks.spawn("gRPC server", Kind::Essential, move |_| serving);

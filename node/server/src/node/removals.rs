@@ -10,7 +10,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use quorate_cluster::Peers;
 use quorate_metrics::Metrics;
 
-/// How long a removal is reported. The alert looks back for an hour, so a few samples are enough.
+/// How long a removal is reported. This can be short, because the alert looks for a removal in the last hour, and a few
+/// samples within that hour are enough.
 const REPORTED_FOR: Duration = Duration::from_secs(10 * 60);
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]

@@ -54,7 +54,7 @@ pub trait Core: Send + Sync {
     /// Flushes what is in memory, so that the next start replays little.
     fn flush(&self) -> BoxFuture<'_, Result<(), String>>;
 
-    /// Stops Raft and the gRPC server and closes the database. Tasks are cancelled before it is called.
+    /// Stops Raft and closes the database. All tasks, including the gRPC server, are cancelled before it is called.
     fn close(&self) -> BoxFuture<'_, Result<(), String>>;
 
     /// Returns what the current phase is still waiting for, such as `group 3: no caught-up peer`. The shutdown logs

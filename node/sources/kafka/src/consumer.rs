@@ -15,8 +15,8 @@ use crate::monitor;
 use crate::partition::{Partition, Shared};
 use crate::topology::Topic;
 
-/// How often the partitions are checked if nothing changes. Each check counts a failure if `kafka.max_partitions` is
-/// exceeded.
+/// How often the node compares the partitions that it owns with those that it reads, if nothing changes. Each
+/// comparison counts a failure if the node owns more than `kafka.max_partitions`.
 const RECHECK: Duration = Duration::from_secs(30);
 /// The maximum number of concurrent writes, so that a backlog in many partitions leaves memory and threads for other
 /// writes.

@@ -88,8 +88,9 @@ pub(crate) async fn find_truncation(log: &mut Log, offset: &Offset) -> io::Resul
 /// Finds the offset to use after the leader has refused this one as out of range.
 pub(crate) async fn bring_into_range(log: &mut Log, offset: &Offset) -> io::Result<Option<Reset>> {
     let earliest = log.offset(KafkaStart::Earliest).await?;
-    // Releases before 0.7 store no epoch. Without an epoch, resuming at the end would skip the messages that were
-    // appended since the log was truncated.
+    // Offsets that were stored by releases before 0.7 have no epoch, so it is unknown where the log was truncated.
+    // Start at the beginning in that case, because resuming at the end would skip the messages that were appended since
+    // the truncation.
     let lacks_epoch = offset.epoch.is_none() && log.leader_epoch.is_some();
     if offset.next < earliest || lacks_epoch || mutant!("truncated_log_read_from_start") {
         return Ok(Some(Reset {

@@ -272,7 +272,8 @@ impl Reporter {
         self.logged = all;
         for (tenant, mut problems) in report.problems {
             if problems.len() > MAX_PROBLEMS {
-                // The last message gives no count, so that its text is the same on all nodes and it is shown only once.
+                // The message that is appended below doesn't say how many problems were left out. That way its text is
+                // the same on all nodes, and it appears only once when their problems are merged.
                 problems.truncate(MAX_PROBLEMS);
                 problems.push("more problems with the operator's objects are in the log".into());
             }

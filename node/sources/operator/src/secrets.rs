@@ -217,8 +217,9 @@ impl Secrets {
         self.entries.get(source).is_some_and(|entry| entry.data.is_some())
     }
 
-    /// Returns the value of a key, or why there is none. Returns `None` if the source isn't polled, or if it has no
-    /// data and no read has finished yet or the last read failed temporarily.
+    /// Returns the value of a key, or why there is none. Returns `None` if the source isn't polled. Also returns `None`
+    /// if the source has no data yet, either because its first read hasn't finished or because its last read failed
+    /// temporarily.
     pub(crate) fn get(&self, source: &Source, key: &str) -> Option<Result<&str, String>> {
         let entry = self.entries.get(source)?;
         Some(match &entry.data {

@@ -309,8 +309,8 @@ impl Store {
     }
 
     /// Whether a watch is up to date with the API server. For an optional kind, a missing CRD counts as up to date,
-    /// because it proves that there are no objects. This applies only if another watch works, and so shows that this is
-    /// the right server.
+    /// because it proves that there are no objects. A wrong server could respond with 404 too, so the CRD counts as
+    /// missing only while another watch works.
     pub(crate) fn is_certain(&self, kind: Kind, watch: &Watch) -> bool {
         let is_undefined = matches!(watch.error, Some(RequestError::Api(ApiError::NotFound)));
         watch.is_current

@@ -48,7 +48,7 @@ pub(crate) async fn connection(
             buffer.clear();
         }
         if !goes_on? {
-            // A last line without a newline is left out, because its number may be truncated.
+            // A last line without a newline is left out, because it may have been cut off in the middle of a number.
             return match buffer.trim_ascii() {
                 [] => Ok(()),
                 _ => Err(io::Error::other("the last line has no newline and is left out")),

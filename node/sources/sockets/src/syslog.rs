@@ -22,8 +22,8 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const LAST_READS: Duration = Duration::from_millis(1_500);
 /// A stopping node ends its last reads sooner if nothing arrives for this long.
 const LAST_SILENCE: Duration = Duration::from_millis(250);
-/// How long storing a message is retried: in effect, until it succeeds. Dropping messages would only make room for
-/// later messages, which would be dropped too.
+/// How long storing a message is retried: in effect, until it succeeds. Giving up wouldn't help: the node would then
+/// read the next messages, fail to store them as well, and lose those too.
 const HOLD: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 /// Serves a connection on the TLS port.

@@ -48,8 +48,8 @@ impl Volume {
     }
 
     /// Creates the data directory of the node `present` if it is missing, and removes all permissions of other users
-    /// from every data directory. Every user of a Kubernetes Node can reach a local volume, and the Raft logs contain
-    /// the secrets of receivers.
+    /// from every data directory. This is needed because the Raft logs contain the secrets of receivers, and every user
+    /// of a Kubernetes Node can reach a local volume.
     pub(super) fn close_to_others(&self, present: u64) -> anyhow::Result<()> {
         self.begin(present)?;
         for dir in self.nodes()?.into_iter().map(|node| self.data_dir(node)) {

@@ -190,8 +190,8 @@ impl MetricPlan {
             Expr::Range(range) => of_range(range),
             Expr::Aggregation(it) => match summed_range(it) {
                 Some(range) => of_range(range),
-                // This also covers a `max` or `min` that the Raft groups compute. It is applied again here, because
-                // nodes up to 0.7.0 respond with ungrouped series.
+                // This arm also handles a `max` or `min` that the Raft groups have already computed. The aggregation is
+                // applied again here, because nodes up to 0.7.0 respond with ungrouped series.
                 None => evaluation.aggregate(
                     it,
                     self.matrix(&it.inner, partials, evaluation, held_bytes)?,

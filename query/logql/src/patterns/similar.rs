@@ -14,8 +14,8 @@ use super::variant::{Variant, join_equal};
 
 /// A column with at least this many values counts as a parameter of the message, and may become a hole.
 const MANY: usize = 6;
-/// Adjacent words that vary are taken to be different messages, unless each of these columns has at least this many
-/// values.
+/// If neighbouring word columns vary, their rows are taken to be different messages and are kept apart, unless each of
+/// the varying word columns has at least this many values.
 const VERY_MANY: usize = 24;
 /// The maximum number of patterns into which one message is split by fields that have few values.
 const MAX_COMBINATIONS: usize = 8;

@@ -212,7 +212,8 @@ impl Binary {
         let mut text = self.op.as_str().to_owned() + if self.returns_bool { " bool" } else { "" };
         if let Some(matching) = &self.matching {
             text += &format!(" {} ({}) ", matching.keyword, matching.names.join(comma));
-            // The list is written even if it is empty. Otherwise a right side in parentheses would be read as the list.
+            // The label list of `group_left` or `group_right` is written even if it is empty. Otherwise a right operand
+            // in parentheses would be parsed as that list.
             if let Some((side, names)) = &matching.group {
                 text += &format!("{side} ({})", names.join(comma));
             }

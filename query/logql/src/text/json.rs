@@ -24,8 +24,8 @@ pub(crate) enum JsonError {
     Depth,
 }
 
-/// The maximum depth to which nested objects are flattened into labels. The text of an object is scanned once for each
-/// level of nesting.
+/// The maximum depth to which nested objects are flattened into labels. The depth is limited because the text of an
+/// object is scanned once for each level of nesting.
 pub(crate) const MAX_DEPTH: usize = 64;
 
 /// A value as it is written.

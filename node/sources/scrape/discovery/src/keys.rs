@@ -88,8 +88,9 @@ pub(crate) fn read_file(path: &Path) -> Result<String, FileError> {
     read_file_within(path, MAX_FILE_BYTES, "")
 }
 
-/// Reads the text of a file, which may be in UTF-8 or UTF-16. The error for a file that is too large shows `limit`
-/// directly before `max_bytes`, so `limit` can name the setting.
+/// Reads the text of a file, which may be in UTF-8 or UTF-16. `limit` names the setting that `max_bytes` comes from, as
+/// in `scrape.max_body_bytes=`, or is empty. The error for a file that is too large shows `limit` followed by the
+/// number.
 pub(crate) fn read_file_within(
     path: &Path,
     max_bytes: usize,

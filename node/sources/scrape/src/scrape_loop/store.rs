@@ -163,7 +163,8 @@ impl ScrapeLoop {
         let written = async {
             if let Some((time, _)) = &round {
                 aligner.wait(*time).await;
-                // Check again after the wait, because a reload starts the new target before it removes the old target.
+                // Repeat the check for a target with the same labels, because a reload during the wait may have started
+                // the new target without having removed this one yet.
                 if self.shares_labels() {
                     return Written::Nothing;
                 }
@@ -188,9 +189,9 @@ impl ScrapeLoop {
     ) -> Result<(), StoreError> {
         let up = self.target.series(UP);
         let before_ms = cycle_ms - self.target.interval_ms;
-        // The time to wait, counted from the start of this cycle. The previous owner began its scrape before that
-        // start. Its scrape takes about as long as this node's scrape did, and it may itself have had to wait for an
-        // abandoned claim.
+        // How long to wait for the previous owner, counted from the start of this cycle. The previous owner began its
+        // scrape before this cycle started, and that scrape takes about as long as this node's scrape did. The grace
+        // period is added because the previous owner may itself have had to wait for an abandoned claim.
         let wait_ms = (scrape_took + self.grace() + 2 * POLL_INTERVAL).as_millis() as i64;
         while !self.has(&up, before_ms, self.grace()).await? {
             if self.shared.backend.now_ms() >= cycle_ms + wait_ms.min(self.target.interval_ms) {

@@ -264,7 +264,8 @@ async fn a_shutdown_stores_the_scrape_that_waits_and_lets_no_other_wait() {
 #[tokio::test(start_paused = true)]
 async fn a_target_that_is_replaced_while_it_waits_claims_its_cycle_at_once() {
     let world = settled().await;
-    // In this test, all claims of one node are equal. So slow the reads down, to make the new target write second.
+    // In this test, all claims of one node are equal, so the claims of the old and the new target don't conflict. Slow
+    // the reads down, so that the new target writes after the old target.
     world.0.lock().read_takes = Duration::from_millis(50);
     world.configure(&format!("{}, scrape_timeout: 5s", waiting_job()));
     sleep(Duration::from_millis(20)).await;
@@ -349,8 +350,8 @@ async fn the_wait_for_an_abandoned_claim_begins_with_the_takeover() {
     world.run("a", 1).await;
     world.0.lock().stuck = Some('a');
     world.run("a", 1).await;
-    // The next owner's grace period is 4 s, and its claim is refused after 3 s of them. Storing its samples takes
-    // another 3 s.
+    // The next owner's grace period is 4 s from the takeover. The write of its claim takes 3 s and is refused, so it
+    // waits only 1 s more. Storing its samples takes another 3 s.
     world.0.lock().write_takes = Duration::from_secs(3);
     world.run("b", 0).await;
     for (ms, history) in [(6_500, "a"), (1_500, "a b")] {

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use crate::value::{EvalError, LimitKind};
 
-/// A series is searched for gaps, whose steps can be skipped, if it has more than this many steps per sample. For
-/// denser series, the search costs more than it saves.
+/// If a series has more than this many steps per sample, it is searched for gaps, so that the steps within the gaps can
+/// be skipped. For denser series, the search costs more than it saves.
 const STEPS_PER_SAMPLE_WITH_GAPS: usize = 8;
 
 /// Evenly spaced steps. There may be none.

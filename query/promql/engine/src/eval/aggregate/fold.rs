@@ -22,7 +22,7 @@ pub(super) enum OnHistograms {
     Ignore(AggregateOp),
     /// The aggregation doesn't look at values, so histograms count like numbers.
     TakeAlike,
-    /// The aggregation combines them into one histogram.
+    /// The aggregation combines the histograms into one histogram.
     Gather(Kind),
 }
 
@@ -346,8 +346,8 @@ impl<'q, F: Fold> Group<'q, F> {
     fn finish(mut self, out: &mut Column<'q>) -> Result<(), EvalError> {
         self.states.for_each_run(|run, states| {
             for (result, state) in out.add_run(run).iter_mut().zip(states) {
-                // NaN is normalized, because the compiler decides which of two NaNs an addition keeps, and that differs
-                // between the loops of `add`.
+                // Replace every NaN with the canonical NaN. When two NaNs are added, the compiler decides whose bits
+                // the result has, and its choice differs between the loops of `add`.
                 let value = F::finish(state);
                 *result = if value.is_nan() { f64::NAN } else { value };
             }

@@ -119,8 +119,8 @@ pub(super) fn order_of(op: AggregateOp) -> fn(f64, f64) -> bool {
     }
 }
 
-/// Adds a sample to a heap if the heap has fewer than `limit` samples. Otherwise, for `topk` and `bottomk`, the sample
-/// replaces the heap's worst sample if it is better. Returns whether the heap has changed.
+/// Adds a sample to a heap if the heap has fewer than `limit` samples. Otherwise, for `topk` and `bottomk`, the new
+/// sample replaces the heap's worst sample if the new sample ranks better. Returns whether the heap has changed.
 #[inline]
 pub(super) fn offer(
     heap: &mut Heap,

@@ -58,8 +58,8 @@ pub(super) fn evaluate<'q>(
         one.check_unique(column.present(), side, matching)?;
         let group = groups.of(labels, &one, matching)?;
         let filled_labels = signature(labels, matching);
-        // The variant of the "one" side (see `OneSide`) and the output at the previous step. The output is reused while
-        // the variant stays the same.
+        // The variant of the "one" side (see `OneSide`) that the previous step used, and the output that its result
+        // went to. That output is reused while the variant stays the same.
         let mut last: Option<(Option<usize>, usize)> = None;
         for step in column.present().iter() {
             let Some(value) = column.cell(step) else { continue };

@@ -33,8 +33,8 @@ impl<'q> Operation<'q> {
         })
     }
 
-    /// Applies the operator to two numbers. A comparison without `bool` returns the left value if it holds, and `None`
-    /// otherwise. A trim operator needs a histogram, so it returns `None` and adds an annotation.
+    /// Applies the operator to two numbers. A comparison without `bool` returns the left value if the comparison is
+    /// true, and `None` otherwise. A trim operator needs a histogram, so it returns `None` and adds an annotation.
     #[inline]
     pub(super) fn apply(self, lhs: f64, rhs: f64) -> Option<f64> {
         match self.operator {

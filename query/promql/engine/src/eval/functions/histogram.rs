@@ -188,8 +188,8 @@ struct Quantiles<'q> {
 }
 
 impl Quantiles<'_> {
-    /// Returns the φ of a result at this step. Returns `None` if the result is for another value of φ than its argument
-    /// has at this step.
+    /// Returns the φ of the result `output` at this step. Returns `None` if the result is for one particular value of
+    /// φ, and the φ argument has a different value at this step.
     fn phi(&self, step: usize, output: usize) -> Option<f64> {
         let (arg, only) = self.outputs[output];
         let phi = self.phis[arg].get(step);

@@ -21,8 +21,9 @@ pub const MAX_OBJECT_BYTES: usize = 4 << 20;
 /// The parameters of a request that select objects.
 pub type Selector = Vec<(&'static str, String)>;
 
-/// Why a request failed. Only the errors of writes quote the response, because a response could reveal data of any
-/// server that a tenant names. Tenants can't choose the server that a write goes to.
+/// Why a request failed. The error of a read never quotes the response, because a tenant can direct a read at any
+/// server, and could learn that server's data from the error. The error of a write may quote the response, because
+/// tenants can't choose the server that a write goes to.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// There is no response, or the response has a status that no other variant covers.

@@ -24,8 +24,9 @@ const MIN_WATCH: Duration = Duration::from_secs(1);
 /// After this number of short watches in a row, the objects are listed again, because a proxy may be blocking all
 /// watches.
 const MAX_SHORT_WATCHES: u32 = 3;
-/// The maximum number of times that a watch is resumed after a server error with a `Retry-After`. Then the objects are
-/// listed again, because such an error may persist until they are, as "Too large resource version" does.
+/// The maximum number of times that a watch is resumed after a server error with a `Retry-After`. After that, the
+/// objects are listed again, because some of these errors, such as "Too large resource version", may persist until
+/// there is a new list.
 const MAX_RETRIES_AFTER: u32 = 10;
 /// A watch that has lasted this long resets the back-off, however it ends.
 const STABLE: Duration = Duration::from_secs(10);
