@@ -98,7 +98,8 @@ impl Archivable for Store {
             return Some(entry_of(self.signal(), now_ms, OPEN, &[]));
         }
         // There is nothing to archive. If the last backup is still open, return an empty list, which marks it as
-        // finished. Otherwise deletions would keep waiting for that backup.
+        // finished. Otherwise the deletions since the start of that backup would stay pending, in case they affect its
+        // drafts.
         let opening = view.masks.archived.opening;
         opening.map(|_| entry_of(self.signal(), now_ms, LIST, &[0]))
     }

@@ -65,8 +65,9 @@ impl Masks {
         }
     }
 
-    /// Whether deletions should stop waiting for the drafts of the latest backup, as of entry `index` and the log time
-    /// `now_ms`. They should in two cases:
+    /// Whether to stop accepting the drafts of the latest backup, so that deletions no longer stay pending because of
+    /// those drafts. `index` and `now_ms` are the index and the log time of the current entry. The result is true in
+    /// two cases:
     ///
     /// * This entry is a deletion, and the backup has already listed items.
     /// * The backup began more than `MAX_OPEN_MS` ago, and there has been a deletion since then.

@@ -35,7 +35,8 @@ impl Store {
         else {
             return Ok(None);
         };
-        // The clone keeps the files pinned, so that none is unlinked under the lock.
+        // This clone keeps the manifest's files pinned until the flush ends, so that none of them is unlinked while the
+        // state is locked.
         let before = state.manifest.clone();
         let validity = state.fingerprints.validity.clone();
         let mut segments = before.segments.clone();

@@ -45,8 +45,8 @@ impl Times {
     }
 
     /// Returns the time range without records that is most useful from `now_ms` on. The near future counts more than
-    /// the far future, because the block may have expired by then. For example, a gap from day 1 to day 10 is worth as
-    /// much as a gap from day 10 to day 100.
+    /// the far future, because the block may expire before a distant gap is reached. For example, with `now_ms` as
+    /// day 1, a gap from day 1 to day 10 is worth as much as a gap from day 10 to day 100.
     pub(crate) fn best_gap(&self, now_ms: i64) -> Window {
         if self.ahead.is_empty() && self.after_usual_ns < u64::MAX {
             return Window {

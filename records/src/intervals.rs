@@ -37,9 +37,9 @@ impl Store {
     /// Returns an index, at most `through_index`, up to which all records arrived more than `wait_ms` before a
     /// reference time. Returns 0 if there are no such records.
     ///
-    /// The reference time is that of the last arrival at or before `through_index`, or `now_ms` if that is earlier. It
-    /// is also `now_ms` if no entry after `through_index` has records. For flushed entries, the result is only accurate
-    /// to a minute.
+    /// If an entry after `through_index` has records, the reference time is that of the last arrival at or before
+    /// `through_index`, but at most `now_ms`. Otherwise the reference time is `now_ms`. For flushed entries, the result
+    /// is only accurate to a minute.
     pub fn waited_through(&self, through_index: u64, now_ms: i64, wait_ms: i64) -> u64 {
         let view = self.view();
         let log_ms = self.now_ms();

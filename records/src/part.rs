@@ -100,8 +100,8 @@ pub struct Part {
     pub(crate) services: Services,
     /// The `short_key` of each run, sorted.
     pub(crate) short_keys: Box<[u32]>,
-    /// A Bloom filter of the part's index keys. Only parts with texts get a filter, because only for them does a search
-    /// take much longer than unpacking the part. The filter is built by the first search, since most parts are flushed
+    /// A Bloom filter of the part's index keys. Only parts with texts get a filter, because only texts make searching a
+    /// part much slower than unpacking it. The filter is built by the first search, since most parts are flushed
     /// without ever being searched.
     keys: OnceLock<KeyFilter>,
     /// The approximate memory that a flush needs for the part, besides [`Part::memory_bytes`].

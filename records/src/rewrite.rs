@@ -18,7 +18,8 @@ use crate::writer::{BlockWriter, sorted_rows};
 /// The maximum number of index pairs that a rewrite recomputes. This many pairs take 32 MiB.
 ///
 /// Until the limit is reached, the keys of a row group that loses records are recomputed. Later row groups inherit
-/// their old keys, including those of the erased records. That is acceptable, because a key is only a hash of 24 bits.
+/// their old keys, including those of the erased records. That is acceptable, because a key is only a hash of 24 bits,
+/// and so reveals almost nothing about an erased record.
 const MAX_NEW_PAIRS: usize = 4 << 20;
 
 /// A block that is being rewritten.

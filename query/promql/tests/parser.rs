@@ -651,7 +651,8 @@ fn the_length_is_bounded() {
     );
 }
 
-/// A chain as long as a query may be is read, compared, copied, printed and dropped, on a small stack.
+/// Checks that a chain of operators with the maximum length of a query can be parsed, compared, copied, printed and
+/// dropped on a small stack.
 #[test]
 fn chains_of_operators_need_no_stack() {
     for (operand, operator) in [("a", " + "), ("1", " * "), ("a", " or ")] {

@@ -44,8 +44,8 @@ pub const TRACE_REACH_NS: u64 = 3_600_000_000_000;
 pub(crate) const MAX_TRACES_AT_ONCE: usize = 1 << 17;
 /// On each side of its time range, a search inspects at most this many traces that may overlap the range.
 pub const MAX_OUTSIDE_TRACES: usize = 1 << 16;
-/// The maximum number of *long* traces that a search inspects. These have spans in the search's time range, but may
-/// match only through spans that are more than [`TRACE_REACH_NS`] away.
+/// The maximum number of *long* traces that a search inspects. A long trace has spans in the search's time range, but
+/// the spans that make it match may be more than [`TRACE_REACH_NS`] away from that range.
 pub const MAX_LONG_TRACES: usize = 1 << 12;
 /// A search ends after it has inspected this many traces of one source, and reports how far back in time it has
 /// searched. The limit bounds the number of trace ids that the search has to remember.

@@ -121,9 +121,11 @@ struct Run<'a, S> {
 }
 
 impl<S: Source> Run<'_, S> {
-    /// Searches the window and its surroundings. As in Tempo, TraceQL also finds a trace that overlaps the window if
-    /// its matching spans are outside. The spans after the window are searched first, because a follow-up search that
-    /// ends earlier would not find their traces.
+    /// Searches the window and its surroundings. As in Tempo, TraceQL also finds a trace that overlaps the window when
+    /// its matching spans lie outside the window.
+    ///
+    /// The spans after the window are searched first. If this search is cut short, the follow-up search has a window
+    /// that ends earlier, and so would not find the traces of those spans.
     fn search(&mut self) -> Result<(), End<S::Error>> {
         let window = self.search.window;
         let takes_overlaps = self.start == Start::Whole

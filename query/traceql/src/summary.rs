@@ -20,7 +20,8 @@ pub struct SearchResult {
     /// [`MAX_OUTSIDE_TRACES`](crate::MAX_OUTSIDE_TRACES). The value is a distance from the window. A trace may be
     /// missing if all its matching spans start further away than that.
     ///
-    /// Format level 6 lacks this field, so nodes send it beside the result.
+    /// This field isn't serialized, because the result has no such field at format level 6. Nodes send the value
+    /// separately, along with the result.
     #[serde(skip)]
     pub outside_reach_ns: Option<u64>,
 }

@@ -120,7 +120,8 @@ fn cut_cycles(nodes: &mut [Node]) {
             path.push(at);
             next = nodes[at].parent;
         }
-        // If the walk has ended at a span of its own path, the path from there on is a cycle.
+        // If the walk has stopped at a span that is already in `path`, then that span and those after it in `path` form
+        // a cycle. Break the cycle by making its span with the lowest index a root.
         if let Some(&first) = path.iter().skip_while(|&&at| Some(at) != next).min() {
             nodes[first].parent = None;
         }

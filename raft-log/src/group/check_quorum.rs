@@ -40,8 +40,9 @@ impl<R: AsyncRuntime> GroupInner<R> {
     }
 
     fn leads_without_quorum(&self) -> bool {
-        // This doesn't use `quorum_lost`, which waits longer after an offer of the leadership. A leader that has made
-        // an offer sends no heartbeats, so it may need the probe to find its successor.
+        // This doesn't use `quorum_lost`, whose timeout is longer once the leader has offered its leadership. Such a
+        // leader sends no heartbeats, so the probe may be its only way to learn of its successor, and shouldn't be
+        // delayed.
         let is_overdue = self.contact.age() > self.config.quorum_timeout();
         self.contact.leads() && is_overdue && !mutant!("heartbeats_without_quorum")
     }

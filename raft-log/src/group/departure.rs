@@ -35,7 +35,8 @@ impl<R: AsyncRuntime> Group<R> {
 
     /// Whether this replica leads its group, as confirmed by a majority after this call.
     async fn leads_within(&self, timeout: Duration) -> bool {
-        // Most replicas that are asked are followers, which can respond at once.
+        // Check the local status first. Most replicas that are asked are followers, and they can then respond at once,
+        // without waiting for a read index.
         self.status().leader == Some(self.replica()) && self.read_index(timeout).await.is_ok()
     }
 

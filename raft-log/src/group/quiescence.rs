@@ -99,8 +99,8 @@ struct Timers<I> {
     are_elections_allowed: bool,
     /// Whether the leader has been silent for so long that openraft has to watch for the election timeout.
     is_leader_overdue: bool,
-    /// The random election timeout. It is used instead of openraft's own, because openraft doesn't see node heartbeats,
-    /// so in a quiescent group its timeout expired long ago.
+    /// The random election timeout, which is used instead of openraft's own. openraft doesn't see node heartbeats, so
+    /// in a quiescent group openraft's timeout has long since expired.
     election_timeout: Duration,
     /// The time from which this replica may campaign. It is set while the replica hears from no leader.
     campaign_at: Option<I>,

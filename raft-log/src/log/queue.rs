@@ -41,8 +41,8 @@ pub(super) struct Queue {
 struct State {
     /// The queued operations, each with the value of `busy` at its arrival.
     waiting: VecDeque<(Request, Duration)>,
-    /// The total time spent writing batches. It serves as the clock for deadlines, because nothing waits long while the
-    /// writer is idle.
+    /// The total time spent writing batches. `low_deadline` is measured by this time instead of by a clock. That is
+    /// accurate enough, because an append waits for long only while the writer is busy.
     busy: Duration,
     /// The number of queued operations that need a sync.
     urgent: usize,

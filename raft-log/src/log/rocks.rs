@@ -23,7 +23,7 @@ pub const ENTRIES_CF: &str = "raft-entries";
 /// Column family of votes, committed and purged positions.
 pub const STATE_CF: &str = "raft-state";
 
-/// RocksDB syncs a file that it writes in the background each time the file has grown by this many bytes.
+/// When RocksDB writes a file in the background, it syncs the file each time that it has grown by this many bytes.
 const BACKGROUND_SYNC_BYTES: u64 = 1 << 20;
 
 pub(super) type Db = DBWithThreadMode<MultiThreaded>;

@@ -149,8 +149,8 @@ impl<R: AsyncRuntime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
             let Some(last) = records.last() else {
                 return Ok(None);
             };
-            // Only the state machine reads through this stream. On a follower, it is the last reader of these entries,
-            // so release them from memory.
+            // Only the state machine reads through this stream. On a follower, nothing reads these entries after the
+            // state machine, so release them from memory.
             if !log.view.has_voted_for_itself() {
                 log.view.release(last.position.index);
             }

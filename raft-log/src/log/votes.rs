@@ -44,8 +44,9 @@ impl Votes {
     pub(super) fn save(&mut self, last: Option<StoredVote>, vote: StoredVote) -> Saving {
         let is_covered = vote.term < self.ahead;
         if vote.committed {
-            // A committed vote, which names an elected leader, ends the use of the future term. Entries will follow,
-            // and openraft takes a saved vote as proof that everything before it is synced.
+            // A committed vote, which names an elected leader, ends the use of the future term. The leader's entries
+            // will follow, and openraft takes a saved vote as proof that all earlier writes are synced. So the next
+            // vote, which comes after those entries, must not skip its sync.
             self.ahead = 0;
             return if is_covered {
                 Saving::Order(vote)
@@ -65,9 +66,9 @@ impl Votes {
         }
         Saving::Sync(StoredVote {
             term: self.ahead,
-            // The future vote names this replica instead of the candidate. If it named the candidate, and the candidate
-            // became leader and then learned of this later vote for itself, it would never step down, and would commit
-            // nothing more.
+            // The future vote names this replica instead of the candidate. Suppose that it named the candidate, and
+            // that the candidate became leader and then learned of this vote for itself in a later term. That leader
+            // would never step down, and would commit nothing more.
             voted_for: self.replica,
             committed: false,
         })

@@ -245,7 +245,8 @@ impl<R: AsyncRuntime> RaftStateMachine<TypeConfig<R>> for Machine<R> {
         let at = position(last);
         let bytes = membership::encode_stored(&meta.last_membership);
         let machine = self.state.machine.clone();
-        // This doesn't run in the low lane, because switching the state takes locks that writes and queries wait for.
+        // The install doesn't run in the low lane, because replacing the machine's state takes locks that writes and
+        // queries wait for.
         offload::run_blocking(move || match snapshot {
             SnapshotBody::Incoming(writer) => writer.finish(at, bytes),
             SnapshotBody::Outgoing(mut chunks) => {

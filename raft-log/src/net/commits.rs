@@ -39,8 +39,9 @@ impl SentCommitted {
 /// spare's entries accumulate.
 ///
 /// Without the delay, openraft would notify followers of each commit at once, which doubles the messages of a busy
-/// group. Each such message costs both ends about as much as a message with entries. Dropping these messages is safe: a
-/// request with entries carries the newest commit index anyway, and its response also answers all earlier requests.
+/// group. Each such message costs both ends about as much as a message with entries. It is safe to drop such a message
+/// in favor of a later request with entries: that request carries the newest commit index anyway, and its response also
+/// answers all earlier requests.
 pub(super) fn paced<R, S>(
     input: S,
     wait: Option<Duration>,

@@ -133,7 +133,8 @@ impl VoteCall {
                 committed: false,
             },
             last: None,
-            // Without this flag, a replica that has just restarted would not respond.
+            // Without this flag, a replica that has just restarted would return an error instead of its last vote and
+            // last entry.
             leadership_transfer: true,
         }
     }

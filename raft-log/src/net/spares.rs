@@ -37,8 +37,9 @@ impl<R: AsyncRuntime> Spares<R> {
     /// Chooses the spares. The followers are ordered by `rank`; the first ones make up the majority, and the rest are
     /// spares.
     ///
-    /// One of the rest is not made a spare if it has more entries than a follower in the majority, because that
-    /// follower must then be slow or dead. Learners are spares too. A joint configuration has no spares at all.
+    /// As an exception, a follower doesn't become a spare if it has more entries than one of the followers in the
+    /// majority, because the one in the majority must then be slow or dead. Learners are spares too. A joint
+    /// configuration has no spares at all.
     pub(crate) fn choose(
         &self,
         voters: &[Vec<ReplicaId>],

@@ -113,7 +113,7 @@ async fn a_follower_names_the_leader_and_reads_through_it() {
             leader: Some(cluster.replica(leader))
         }
     );
-    // A follower that has received the read index and applied it sees the command.
+    // A follower sees the command once it has applied the log up to the read index.
     let group = cluster.group(follower);
     let reads = (0..20).map(|_| group.read_index(LIMIT));
     for read in futures_util::future::join_all(reads).await {

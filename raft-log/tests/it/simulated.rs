@@ -137,8 +137,8 @@ fn heartbeats_are_rare_until_one_is_lost() {
             Rt::sleep(Duration::from_secs(9)).await;
             sent() - before
         };
-        // The heartbeats just after the election aren't aligned to the node's shared clock, so the first period is
-        // ignored.
+        // The heartbeats just after the election aren't aligned to the node's shared clock, so the count of the first
+        // nine seconds is ignored.
         in_nine_seconds().await;
         let at_rest = in_nine_seconds().await;
         assert!((58..=62).contains(&at_rest), "{at_rest} to two followers");

@@ -89,7 +89,7 @@ proptest! {
         assert_scan_agrees(&replica, &all, &tests);
     }
 
-    /// The query derives substrings from regular expressions and from filters on parsed fields.
+    /// Covers the substrings that the query engine derives from regular expressions and from filters on parsed fields.
     #[test]
     fn queries_agree_with_a_plain_scan(
         all in prop::collection::vec(text(), 60..120),
@@ -112,7 +112,8 @@ proptest! {
                 format!("| json | path=~`.*{regex}.*`"),
                 format!("| logfmt | user=`{user}`"),
             ] {
-                // No filter is moved before a stage that rewrites the line, so this query is a plain scan.
+                // The engine never moves a filter in front of a stage that rewrites the line. So the leading
+                // `line_format` turns this query into a plain scan.
                 let expected = query(&without_strings, &format!("| line_format `{{{{ __line__ }}}}` {stages}"));
                 assert_eq!(query(&replica, &stages), expected, "{stages}");
             }

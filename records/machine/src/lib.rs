@@ -39,8 +39,8 @@ impl Machine {
         }
     }
 
-    /// Discards the files of an interrupted snapshot, unless an install is running. A replica that is applying log
-    /// entries again doesn't need these files, and the records in them would never expire.
+    /// Discards the files of an interrupted snapshot, unless an install is running. A replica that has gone back to
+    /// applying log entries doesn't need these files, and the records in them would never expire.
     fn discard_staged(&self) {
         if Arc::strong_count(&self.received_bytes) == 1
             && self.may_have_staged.swap(false, Ordering::Relaxed)

@@ -324,8 +324,8 @@ impl Model {
         assert_eq!(found, expected, "{fields:?} by {filter:?} in {window:?}");
     }
 
-    /// Checks reads of many traces. There are so few blocks that the reads also find all spans outside of the window,
-    /// so the results can be compared with the whole traces.
+    /// Checks reads of many traces. The store has so few blocks that a read searches all local ones, even those outside
+    /// of its window. So the results can be compared with the whole traces.
     fn check_many_traces(&self, store: &Store, random: &mut Random) {
         let tenant = random.pick(&TENANTS);
         let around = random.window();

@@ -170,7 +170,8 @@ impl ColumnWriter {
 
     /// Builds the dictionary of a column. Gives up and returns false if its values hardly repeat.
     fn number_values(&mut self, values: &[u64]) -> bool {
-        // Shrink the table too, because clearing takes time in proportion to its capacity.
+        // Shrink the hash table as well as clearing it, because each later `clear` takes time in proportion to the
+        // table's capacity.
         self.codes.clear();
         self.codes.shrink_to(4 * values.len());
         self.distinct.clear();

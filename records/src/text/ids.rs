@@ -36,8 +36,9 @@ pub(super) fn has_letter(id: &[u8]) -> bool {
 pub(super) fn each_id(text: &[u8], mut visit: impl FnMut(usize, &[u8])) {
     let mut start = 0;
     while let Some(shortest) = text.get(start..start + MIN_ID_BYTES) {
-        // Search the shortest possible id from its end for a byte that can't be in an id. No id can start at or before
-        // such a byte, so one check usually rules out several offsets.
+        // `shortest` holds the bytes that an id of the minimum length would have if it began at `start`. Find the last
+        // of them that can't be in an id. No id can begin between `start` and that byte, so one check usually rules out
+        // several offsets.
         if let Some(other) = shortest.iter().rposition(|byte| !is_id(byte)) {
             start += other + 1;
             continue;

@@ -205,8 +205,8 @@ pub(crate) fn lookup(test: &Test) -> Lookup {
     each_id(part.as_bytes(), |start, id| {
         let from = |offset: usize| {
             let keys = pieces(&id[offset..]).take(max_pieces).map(Lookup::Key);
-            // The stored id has a piece at this offset only if it extends at least `before` bytes in front of the
-            // searched substring.
+            // A piece of the stored id can begin at `offset` only if that id begins at least `before` bytes earlier
+            // than the searched substring.
             let before = (PIECE_DISTANCE - offset) % PIECE_DISTANCE;
             Lookup::Id(before + id.len(), Box::new(Lookup::All(keys.collect())))
         };

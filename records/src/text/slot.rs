@@ -21,8 +21,8 @@ pub(super) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
     powers
 };
 
-/// For each length, the number of non-empty digit strings that are shorter. Adding this to a number encodes the
-/// number's length as well, and so preserves its leading zeros.
+/// For each length, the number of non-empty digit strings that are shorter. Adding the element for a string's length to
+/// the string's value gives a number that also encodes the length, and so preserves leading zeros.
 pub(super) const SHORTER: [u64; MAX_DIGITS + 1] = {
     let mut counts = [0; MAX_DIGITS + 1];
     let mut at = 2;

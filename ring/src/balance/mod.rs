@@ -326,8 +326,8 @@ impl<T: Clone + PartialEq> Balancer<T> {
         let other = &self.entries[other];
         let (one_s, other_s) = match (one.load.latency_s(now_ms), other.load.latency_s(now_ms)) {
             (Some(one_s), Some(other_s)) => (one_s, other_s),
-            // Prefer an untried target. A measured target can be recognized as slow only when there is a second
-            // measurement to compare it with.
+            // Prefer an untried target, so that it gets measured. Until then, there is nothing to compare the other
+            // target's latency with, so that target can't be recognized as slow.
             (None, Some(_)) if !one.load.was_tried() => return true,
             (Some(_), None) if !other.load.was_tried() => return false,
             // A target that was tried but not measured gets no such preference, because not every request ends in a

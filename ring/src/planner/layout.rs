@@ -169,8 +169,9 @@ impl<'a> Layout<'a> {
         let odd = (1..=max).rfind(survives_a_zone).unwrap_or(max);
         let all_stay = voters.iter().all(|&node| self.nodes[node].leaves.is_none());
         let one_is_lost = voters.iter().any(|&node| self.nodes[node].health == Health::Lost);
-        // Keep the number of voters if none has to leave and `resize` is off. Also, only a drain reduces the group to
-        // one voter, because the data survives the loss of a disk with two voters, but not with one.
+        // Keep the number of voters if none has to leave and `resize` is off. Also keep it if the group would shrink to
+        // one voter, unless a drain forces that and no voter is lost. With two voters the data survives the loss of a
+        // disk, but with one it doesn't.
         let keeps = (all_stay && !resize) || (odd == 1 && (all_stay || one_is_lost));
         if keeps { voters.len() } else { odd }
     }

@@ -272,7 +272,8 @@ fn the_server_and_the_commands_do_not_import_each_other() {
     }
 }
 
-/// If the two paths depended on `alerting`, a change to a receiver would rebuild their crates.
+/// If the write path or the read path depended on `alerting`, a change to a receiver would rebuild the crates of that
+/// path.
 #[test]
 fn the_write_path_and_the_read_path_do_not_depend_on_alerting() {
     for name in ["api", "config", "cluster", "write", "read"] {

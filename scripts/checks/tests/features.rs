@@ -19,8 +19,8 @@ fn builds(packages: &str, edges: &str) -> BTreeSet<String> {
 
 /// Asserts that the build of the tests already has every dependency that these packages need, with the same features.
 fn assert_shared_with_the_tests(packages: &str) {
-    // Build scripts and procedural macros get their own features, which could hide a difference in the features of
-    // other crates. So compare both with and without them.
+    // The dependencies of build scripts and procedural macros get their own features, which could hide a difference in
+    // the features of other crates. So compare the builds twice: once with these dependencies, and once without.
     for edges in ["normal,build", "normal,no-proc-macro"] {
         let needed = builds(packages, edges);
         let built = builds("--workspace", &format!("{edges},dev"));

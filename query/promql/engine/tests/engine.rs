@@ -164,7 +164,8 @@ fn what_is_kept_for_later_has_no_query_refused() {
     };
     let source = Generated::new(500);
     assert!(range("sum(m) / count(m)", &source, &options).is_ok());
-    // The first attempt, with the cache, exceeds the limit. The second selects once for each operand.
+    // The first attempt selects `m` once and caches it for both operands, which exceeds the limit. The query is then
+    // evaluated again without the cache, and selects `m` once for each operand.
     assert_eq!(source.requests().len(), 3);
 }
 

@@ -149,7 +149,8 @@ fn every_operator_is_charged_for_the_samples_that_exist() {
             panic!("a range query gives a matrix");
         };
         let mut compared = 0;
-        // Pods 142 and 143 live at steps 1,917 and 1,918, and their windows reach into the next word of steps.
+        // The engine tracks steps in bit masks of 64 steps each. Pods 142 and 143 have samples at steps 1,917 and
+        // 1,918, so their windows reach into the next mask, which begins at step 1,920.
         for step in [
             0, 1, 2, 1_916, 1_917, 1_918, 1_919, 1_920, 5_373, 5_500, 7_417, 10_873, 10_999,
         ] {

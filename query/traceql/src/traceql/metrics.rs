@@ -16,8 +16,8 @@ use crate::property::Property;
 /// Tempo's default of the second argument of `compare()`.
 const DEFAULT_COMPARED_VALUES: usize = 10;
 
-/// One step of a metrics query: a stage of the pipeline, or a comparison. The steps are listed in the order of the
-/// query's text.
+/// One element of a metrics query: a stage of the pipeline, or a comparison. The elements are listed in the order of
+/// the query's text.
 enum Element<'n, 'a> {
     Piped(&'n Node<'a>),
     /// The right side of a comparison of samples.

@@ -386,8 +386,8 @@ impl LogDevice for JournalDevice {
             .into_iter()
             .try_for_each(|segment| self.remove_up_to(segment, Some).map(drop))?;
         {
-            // The series store's merges write rows straight to the database, and rely on them being durable. Write a
-            // new marker row, so that the next start also detects the loss of those rows.
+            // Compactions of the series store write rows straight to the database, and rely on those rows being
+            // durable. Write a new marker row, so that the next start also detects the loss of those rows.
             let end = &mut *self.end.lock();
             if end.file.is_some() && end.sync_marker.is_behind() {
                 end.sync_marker.write_row(&self.database, Vec::new())?;

@@ -290,8 +290,9 @@ fn first_unreadable(log: File, synced_bytes: Option<u64>) -> io::Result<Option<U
         }
         if let Some(found) = &mut found {
             found.lacks |= lacks_bytes(block, from);
-            // A torn fragment is skipped only if it lies past the synced length. Within the synced part, a damaged
-            // length field could hide acknowledged records.
+            // The search for a later record skips a torn fragment only if the fragment lies past the synced length.
+            // Within the synced part, the fragment's length field may be damaged, so skipping that many bytes could
+            // miss acknowledged records.
             if synced_bytes.is_some_and(|synced| synced <= found.at) {
                 from += torn_fragment(block, from).unwrap_or(0);
             }

@@ -127,8 +127,8 @@ pub struct DeltaRow<'a> {
     pub hidden_series: u64,
     /// Unix milliseconds.
     pub timestamp_ms: i64,
-    /// How long before its timestamp the delta's interval began. If this is 0, a new sum doesn't begin with a zero
-    /// sample.
+    /// How long before its timestamp the delta's interval began. If the series of the sum is new, it gets a zero sample
+    /// at the start of the interval, unless this field is 0.
     pub interval_ms: u32,
     /// What is added.
     pub value: Value<'a>,

@@ -23,8 +23,9 @@ pub(super) struct HistogramRows {
     total: u64,
     groups: u64,
     closed: Vec<u8>,
-    /// The series of the open group, to which histograms are still being added, including the ordinal bit. `length` and
-    /// `open` are the number of the group's histograms and their encoded bytes.
+    /// The series of the open group, with `ORDINAL_BIT` set if it is an ordinal. The open group is the one to which
+    /// histograms are still being added. `length` is the number of its histograms, and `open` holds their encoded
+    /// bytes.
     series: u64,
     length: u64,
     open: Vec<u8>,
