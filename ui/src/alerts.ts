@@ -173,7 +173,8 @@ export function thresholdOf(expression: string): { query: string; threshold?: nu
     (sum, sign) => sum + ('([{'.includes(sign) ? 1 : ')]}'.includes(sign) ? -1 : 0),
     0,
   );
-  // After `and`, `or` or `unless`, the number applies to a different operand than the one that is drawn.
+  // With `and`, `or` or `unless`, the comparison applies only to the last operand, so its number is not a
+  // threshold for the whole query.
   if (!found || depth !== 0 || /\s(and|or|unless)\s/i.test(query)) return { query: expression };
   return { query, threshold: Number(found[2]) };
 }

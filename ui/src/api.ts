@@ -222,8 +222,8 @@ async function fallBack(read: Signal, url: string, options: RequestOptions): Pro
     noteLostQuorum(read);
     return response;
   } catch (error) {
-    // "Not found" is also a result, and it may be true only for this node's copy, so the lost quorum is
-    // noted. Other errors say nothing about the quorum.
+    // A 404 is a valid result of the local read, but it may be true only for this node's copy. So note the
+    // lost quorum, as after a success. Other errors say nothing about the quorum.
     if (error instanceof ApiError && error.status === 404) noteLostQuorum(read);
     throw error;
   }

@@ -41,7 +41,7 @@ function closeNeedlessCompletion(view: EditorView): false {
   const [word = ''] = /[\w:.]+$/.exec(before.slice(-MAX_NAME_LENGTH)) ?? [];
   const isWholeName =
     !!word && currentCompletions(state).some(({ label, apply }) => label === word && !apply);
-  // Within a label's value or a range, digits are only the beginning of the input, so the list stays open.
+  // Within a label's value or a range, digits are not a complete number, so the list stays open.
   const isInside = /["'`]|\[[^\]]*$/.test(before.replace(QUOTED, ''));
   const endsOperand = !isInside && (/^[\d.]+$/.test(word) || /[)\]}]$/.test(before.trimEnd()));
   if ((isWholeName || endsOperand) && !selectedCompletionIndex(state)) closeCompletion(view);

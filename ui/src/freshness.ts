@@ -83,8 +83,8 @@ export function useLocalCopy(isReady: boolean): LocalCopy | undefined {
     wasAffected.current = isAffected;
   }, [isAffected]);
   if (!isAffected) return undefined;
-  // The age covers only the shards. It is irrelevant if they are fresh, and only logs or traces lack a
-  // quorum.
+  // The age describes only the shards of metrics. It is irrelevant if those shards are fresh and the lost
+  // quorum affects only logs or traces.
   const isAgeRelevant = isStale || lost.includes('metrics');
   return { lacksQuorum, completeUntilMs: isAgeRelevant ? age?.completeUntilMs : undefined };
 }

@@ -12,7 +12,10 @@ const KEYWORD = /^(and|or|unless|atan2|bool|offset|inf|nan|anchored|smoothed)$/i
 export interface Selector {
   /** The metric's name and the matchers, without a range or a modifier. */
   text: string;
-  /** The position in the query where another matcher can go: after the brace, or else after the name. */
+  /**
+   * The position in the query where another matcher can go: after the opening brace, or after the name if
+   * there are no braces.
+   */
   matchersAt: number;
   hasBraces: boolean;
   hasRange: boolean;

@@ -59,7 +59,8 @@ export function shortenedApart(names: string[], maxOf: (name: string) => number)
     for (const text of short.values()) counts.set(text, (counts.get(text) ?? 0) + 1);
     return [...short].flatMap(([name, text]) => (counts.get(text) === 1 ? [] : [name])).sort();
   };
-  // When names are sorted, each shares its longest prefix with one of its neighbours.
+  // Shorten clashing names again, keeping the first character that distinguishes each from the others. The
+  // names are sorted, so it is enough to compare each with its two neighbours.
   clashing().forEach((name, place, all) => {
     const shared = (other = '') =>
       [...name.split(''), ''].findIndex((character, at) => character !== other[at]);

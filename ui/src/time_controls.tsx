@@ -40,8 +40,8 @@ function useRefresh(everyMs: number) {
 
 function TimeField() {
   const time = useTimeRange();
-  // Zooming writes UTC times into the URL, and Grafana's links have milliseconds. Show both kinds in the time
-  // zone of the axes.
+  // Zooming writes UTC times into the URL, and Grafana's links have milliseconds since 1970. Show both kinds
+  // in the time zone of the axes.
   const isToday = time.toMs <= nodeNow() && dayText(time.fromMs, time.zone) === dayText(nodeNow(), time.zone);
   const readable = (given: string, ms: number) =>
     !time.isInvalid && /Z$|^[\d.]+$/.test(given) ? (isToday ? clockText : timeText)(ms, time.zone) : given;

@@ -101,7 +101,7 @@ impl Archived {
     }
 
     /// Applies the opening entry with this index, which closes the days that have ended by `before_ms`. `now_ms` is the
-    /// time by which samples expire.
+    /// current time as retention sees it (`Clock::expiry_ms`), and limits which days may be closed.
     pub(crate) fn open(&mut self, index: u64, before_ms: i64, now_ms: i64) {
         let wanted_ms = window_of(day_of(before_ms)).0.min(latest_closed_ms(now_ms));
         self.closed_ms = self.closed_ms.max(wanted_ms);

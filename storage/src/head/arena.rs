@@ -1,9 +1,9 @@
 //! Memory for open chunks: chains of blocks that are allocated from pages, instead of a heap allocation for each
 //! series. In this module, *block* means a piece of memory.
 //!
-//! A chunk grows by adding a block, and is never reallocated. All series grow at about the same pace, so the smaller
-//! allocation that a reallocation frees would never be reused. A block begins with a link to the end of the previous
-//! block, followed by 64-bit words.
+//! A chunk grows by adding a block, and is never reallocated. Reallocation would waste memory: all series grow at about
+//! the same pace, so no other chunk would be small enough to reuse the freed allocation. A block begins with a link to
+//! the end of the previous block, followed by 64-bit words.
 
 /// The sizes of the first blocks of a chain, in words. All further blocks have the last size in this list.
 const BLOCK_WORDS: [u8; 8] = [2, 3, 3, 4, 8, 12, 16, 32];

@@ -106,8 +106,8 @@ impl Head {
         }
     }
 
-    /// Appends an encoded histogram later than `newest_ms`. The open chunk of floats is sealed, because it relies on
-    /// `newest_ms` for its last sample.
+    /// Appends an encoded histogram later than `newest_ms`. The open chunk of floats is sealed first, because that
+    /// chunk takes the time of its last sample from `newest_ms`, which this call overwrites.
     pub(crate) fn append_histogram(
         &mut self,
         arena: &mut Arena,

@@ -101,7 +101,7 @@ impl<'l> Joined<'l> {
 pub(super) struct Begun<'a> {
     series: Joined<'a>,
     matchers: Vec<Matcher>,
-    /// The series and matchers for the hidden series that hold start timestamps.
+    /// Like `series` and `matchers`, but for the hidden series that hold start timestamps.
     starts: Option<(Joined<'a>, Vec<Matcher>)>,
     deleted: Arc<RoaringBitmap>,
     view: Arc<View>,

@@ -58,9 +58,9 @@ impl Shard {
         }
         let mut lives = Lives(i64::MAX, i64::MIN);
         let in_window = matching_in_window(state, &mut series, start_ms, end_ms);
-        // If the window begins at or before the watermark, extend it to all expired samples. A series may forget the
-        // bounds of its timestamps here, so no later deletion would find these samples, and they would come back with a
-        // longer retention.
+        // If the window begins at or before the watermark, extend it to all expired samples. This deletion may reset
+        // the bounds of a series' timestamps, and later deletions would then not find the series' expired samples. If
+        // those samples were spared, a longer retention would bring them back.
         let is_expired = start_ms <= watermark_ms && !mutant!("deletion_spares_expired_samples");
         let start_ms = if is_expired { i64::MIN } else { start_ms };
         for id in in_window {

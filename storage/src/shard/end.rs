@@ -42,7 +42,8 @@ impl Shard {
             return Ok(());
         }
         let written = state.activity.take_written(state.table.next_id());
-        // Series with exemplars stay, because exemplars refer to their series by id, and there are few of them.
+        // Series with exemplars don't end, because exemplars refer to their series by id. Such series are few, so
+        // keeping them costs little.
         let mut stay = state.exemplars.series();
         stay |= state.activity.active();
         let mut ended = RoaringBitmap::new();

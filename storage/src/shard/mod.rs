@@ -221,8 +221,8 @@ impl State {
             .unwrap_or(i64::MIN)
     }
 
-    /// Returns the index after the last applied entry. It serves as the index of the entry that is being applied: it is
-    /// above the indexes of all earlier entries, and at most that entry's real index.
+    /// Returns the index after the last applied entry. While an entry is being applied, this value stands in for that
+    /// entry's index: it is above the indexes of all earlier entries, and at most the real index.
     pub(crate) fn next_index(&self) -> u64 {
         self.applied.map_or(1, |applied| applied.index + 1)
     }

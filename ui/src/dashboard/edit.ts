@@ -83,8 +83,8 @@ function dataSourceOf({ dashboard }: Model, panel: Json): Json {
 }
 
 /**
- * Adds a panel at the end of the section at `index`. By default, the panel goes into the first section, which
- * is created if necessary so that it is neither collapsed nor repeated.
+ * Adds a panel at the end of the section at `index`, by default the first section. If `index` isn't given and
+ * the first section is missing, collapsed or repeated, a new section is inserted at the top for the panel.
  */
 export function withNewPanel(model: Model, given: Json, index?: number): Model {
   const json = { ...dataSourceOf(model, given), ...given };

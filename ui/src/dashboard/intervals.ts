@@ -72,8 +72,8 @@ export function intervalsOf({ fromMs, toMs }: Span, resolution: Resolution) {
   const leastMs = givenMs || ofPanelMs;
   const safeMs = Math.ceil(rangeMs / (MAX_STEPS - 2) / SECOND) * SECOND;
   const plainMs = Math.max(exactMs < leastMs ? leastMs : roundInterval(exactMs), safeMs);
-  // A query's interval never makes the scrape interval shorter than the measured one, because a file's author
-  // can't know how often these series get a sample.
+  // The query's minimum step counts as the scrape interval, unless the measured interval is longer. The
+  // measurement wins then, because a file's author can't know how often these series get a sample.
   const scrapeMs = Math.round(Math.max(givenMs || DEFAULT_SCRAPE_MS, slowestMs));
   const rateStepMs = Math.round(queryMs === 'rate' ? plainMs : ofPanelMs);
   const stepMs = queryMs === 'rate' ? rateIntervalMs(rateStepMs, scrapeMs) : Math.round(plainMs * factor);

@@ -153,8 +153,8 @@ interface Setting {
 }
 
 /**
- * Fills in the built-in variables. They can come from the value of another variable, which may be
- * `$__rate_interval`, for example.
+ * Fills in the built-in variables that remain after the first interpolation. Some can remain because the
+ * value of a dashboard's variable may itself be a reference, such as `$__rate_interval`.
  */
 const withBuiltIns = (query: string, values: Record<string, string | number>) =>
   interpolate(query, withValues(new Map(), values));

@@ -49,7 +49,8 @@ function seriesMaker({ at }: SampleQuery): (labels: Labels, samples: Sample[]) =
 
 /** The samples of each bucket of a native histogram, by ascending upper bound. */
 function bucketsOf(histograms: HistogramSample[]): [le: string, Sample[]][] {
-  // A lower bound gets a bucket too. Otherwise, a bucket would seem to cover the empty ones below it.
+  // Lower bounds become buckets too. Buckets are named only by their upper bounds, so a bucket would
+  // otherwise seem to extend down over the empty buckets below it.
   const bounds = new Set(
     histograms.flatMap(([, { buckets = [] }]) => buckets.flatMap(([, low, high]) => [low, high])),
   );

@@ -57,8 +57,8 @@ export interface Variable extends Binding {
 type Lookup = (query: string, followsTime: boolean, isForLoki: boolean) => Promise<string[]>;
 
 /**
- * Measures the sample intervals of a PromQL query's series. In the result, the query's text is used as its
- * id.
+ * Measures the sample intervals of a PromQL query's series. In the result, `slowestMs` is keyed by the
+ * query's text.
  */
 type Measure = (query: string) => Promise<Sampling>;
 

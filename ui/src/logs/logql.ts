@@ -152,8 +152,8 @@ function withMatcher(query: string, added: Matcher): string {
     if (isKept) return matcher.name !== added.name && matcherText(matcher) !== ANY_STREAM;
     return matcher.name !== added.name || matcher.value !== added.value;
   });
-  // A selector needs at least one matcher that doesn't match the empty value, so `ANY_STREAM` is added if
-  // that matcher may have been replaced.
+  // A selector needs at least one matcher that doesn't match the empty value. If a negative matcher has
+  // replaced an existing matcher, none may be left, so `ANY_STREAM` is added.
   const needsAny = !isKept && selector.matchers.length > others.length;
   const texts = new Set([...(needsAny ? [ANY_STREAM] : []), ...[...others, added].map(matcherText)]);
   return `${query.slice(0, selector.from)}{${[...texts].join(', ')}}${query.slice(selector.to)}`;

@@ -13,8 +13,8 @@ function attributeOf({ attributes = [] }: Attributed, name: string): string {
 }
 
 /**
- * Returns the span's last exception event, because the span kept running after the earlier ones. If there is
- * no such event, the exception is read from the span's attributes.
+ * Returns the span's last exception event. Earlier ones are ignored, because the span kept running after
+ * them. If there is no such event, the exception is read from the span's attributes.
  */
 export function exceptionOf({ otlp }: Span): Exception {
   const source = otlp.events?.filter(({ name }) => name === 'exception').at(-1) ?? otlp;

@@ -64,8 +64,8 @@ export interface Service {
   /** The requests that the service handles, or undefined if it receives none. */
   traffic: Traffic | undefined;
   /**
-   * The service's spans that belong to no request or call, such as those of jobs. If the service has no
-   * requests, all its spans count.
+   * The service's spans that belong to no request or call, such as those of jobs. If the service receives no
+   * requests, this covers all of its spans.
    */
   work: Traffic | undefined;
 }

@@ -81,8 +81,8 @@ function Findings({ subject, time, children }: FindingsProps) {
   if (data?.key !== key) return <Placeholder height={120}>Comparing…</Placeholder>;
   const { diagnosis } = data;
   const atMs = diagnosis.time * 1e3;
-  // Only an alert's chart comes from the diagnosis. Other subjects show their chart earlier, because the user
-  // picks the time in it.
+  // Only an alert's chart is drawn here, from the diagnosis. For other subjects, `Changes` draws the chart
+  // even before there is a diagnosis, because the user picks the time in that chart.
   const query = subject['alert'] && diagnosis.subject?.query;
   // Unless the URL has a time range, the chart shows the range of the diagnosis. In the default range of
   // hours, the step would be too long to show a recent incident.

@@ -94,7 +94,10 @@ function Ring({ groups, nodes }: { groups: Group[]; nodes: Node[] }) {
   );
 }
 
-/** If the nodes are also scraped, their series exist twice with different labels. `max` counts them once. */
+/**
+ * Selects the nodes' own series. If the nodes are also scraped, these series exist twice with different
+ * labels, so the queries below use `max` to count them once.
+ */
 const OWN = '{job="quorate"}';
 const CHARTS = [
   {

@@ -14,8 +14,8 @@ use crate::limits::clock::Clock;
 /// common retention.
 pub type TenantRetentions = BTreeMap<String, u64>;
 
-/// A tenant's own retention. Below format level 6, this value is kept when the retention is removed, with
-/// `retention_ms` set to `None`, so that the samples it hid stay hidden.
+/// A tenant's own retention. Below format level 6, removing the retention only sets `retention_ms` to `None`. The other
+/// fields are kept, so that the samples that the retention has hidden stay hidden.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Own {
     retention_ms: Option<u64>,

@@ -87,7 +87,7 @@ pub(super) fn row(fields: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     out
 }
 
-/// The key, within its block, of a row that has a number.
+/// Returns the key, within its block, of the row with this kind and number.
 pub(super) fn numbered(kind: u8, number: u32) -> [u8; 5] {
     let [a, b, c, d] = number.to_be_bytes();
     [kind, a, b, c, d]

@@ -13,7 +13,8 @@ use crate::error::StorageError;
 use crate::shard::{Shard, State};
 
 /// Whether a part may write samples to days that are closed for the archive. Only a backfill without deltas may. Deltas
-/// are excluded because a resent delta would be added to its sum again.
+/// are excluded because writes don't check the archive for duplicates, so a resent delta would be added to its sum
+/// again.
 pub(super) fn passes_closed_days(part: &PartView<'_>) -> bool {
     part.backfill && part.deltas.is_empty()
 }

@@ -117,8 +117,8 @@ impl PartRun<'_> {
     }
 
     /// Returns the zero sample with which a new sum begins, so that `increase` sees the first delta. The result is the
-    /// zero's time and, for a histogram, its encoded bytes. It is `None` if the sum continues, if there is no time for
-    /// a zero before the delta, or if the delta is the float 0.
+    /// zero's time and, for a histogram, its encoded bytes. It is `None` if the sum continues, if no valid timestamp is
+    /// left for a zero before the delta, or if the delta is the float 0.
     ///
     /// The zero is later than all samples of the series, so no out-of-order window applies.
     fn zero_before(

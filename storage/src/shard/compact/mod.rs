@@ -229,8 +229,9 @@ impl Shard {
     fn begin_compaction(&self) -> Option<Begun> {
         let mut state = self.state.write();
         let mut meta = state.flushed.meta.clone()?;
-        // Take all current tombstones, not only the durable ones. No existing tombstone applies to the new block, whose
-        // number is higher, so the samples of an omitted deletion would come back.
+        // Take all current tombstones, not only the durable ones. No existing tombstone will apply to the new block,
+        // because the block's number is above their bounds. So if the compaction ignored one, the samples that it hides
+        // would become visible again.
         meta.tombstones = Tombstones::clone(&state.tombstones);
         let number = state.next_block;
         state.next_block += 1;

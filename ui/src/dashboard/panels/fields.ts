@@ -110,7 +110,8 @@ function configurer(panel: Json, frames: Frame[], { interpolate }: Context) {
         else if (first === 'custom')
           custom.set(second, third ? { ...object(custom.get(second)), [third]: value } : value);
         if (id !== 'displayName') continue;
-        // The alias of an old table's column replaces what its pattern matches.
+        // An old table's column style has a pattern, and its alias replaces only the matching part of the
+        // name.
         name = (text(pattern) ? patternOf(text(pattern)).replace(name, named()) : named()) || derived;
       }
       if (rule.isFinal) break;
@@ -123,7 +124,8 @@ function stepsOf(config: Json, min: number, max: number, theme: Theme): Step[] {
   const thresholds: Json = isObject(config['thresholds']) ? config['thresholds'] : DEFAULT_THRESHOLDS;
   const absolute = (value: number) => {
     if (thresholds['mode'] !== 'percentage') return value;
-    // If the limits are equal, as when all values are zero, the values are at 0 %.
+    // If `min` equals `max`, as when all values are zero, every value counts as 0 %, and so never reaches a
+    // threshold above 0 %.
     return max === min && value > 0 ? Infinity : min + ((max - min) * value) / 100;
   };
   return objects(thresholds['steps'])

@@ -67,8 +67,8 @@ export function Pie(view: ViewProps) {
     entries: slices
       .filter(({ column }) => !isHidden(column, 'legend'))
       .map((slice) => ({ ...slice, figures: figures.map((each) => slice[each]) })),
-    // A list has no titles for the figures. They are clear without titles, which would take space from the
-    // names.
+    // Only a table gets titles for its figures. In a list, the figures are clear without titles, and titles
+    // would take space from the names.
     titles: figures.map((each) => (!isTable ? '' : each === 'value' ? 'Value' : 'Percent')),
   };
   const labels = strings(options['displayLabels']);

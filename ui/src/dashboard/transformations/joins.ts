@@ -111,8 +111,8 @@ export function merge(given: Frame[]): Frame[] {
       ({ name }) => name,
     ),
   ];
-  // Only frames with rows decide the key. The result of a query without data has no label fields, and would
-  // keep the labels out of the key.
+  // The key consists of the fields that all frames share, but frames without rows are ignored. The result of
+  // a query without data has no label fields, so it would keep all labels out of the key.
   const namesOfFilled = frames.filter(lengthOf).map(({ fields }) => new Set(fields.map(({ name }) => name)));
   const shared = columns.map(([name]) => name).filter((name) => namesOfFilled.every((own) => own.has(name)));
   if (shared.length === 0) return given;

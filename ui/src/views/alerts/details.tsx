@@ -30,8 +30,9 @@ const MINUTE_MS = 60e3;
 const HOUR_MS = 60 * MINUTE_MS;
 
 /**
- * Returns the start of an alert's chart. For a recent alert, the chart starts less than an hour before it, so
- * that the alert isn't a thin sliver. For an old alert, the chart shows only the last week.
+ * Returns the start of an alert's chart, normally an hour before the alert became active. For a recent alert
+ * the chart starts later, so that the alert isn't a thin sliver. For an old alert, the chart shows only the
+ * last week.
  */
 function chartStartMs({ activeAt }: Alert, nowMs: number): number {
   const activeMs = Math.min(Date.parse(activeAt), nowMs);

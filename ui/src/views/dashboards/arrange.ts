@@ -32,8 +32,8 @@ function dragged(
   const { left, top, width } = grid.getBoundingClientRect();
   const x = Math.round((pointer.clientX - grip.x - left) / ((width + GAP_PX) / COLUMNS));
   const y = Math.round((pointer.clientY - grip.y - top) / ROW_PX);
-  // During a resize, `grip` is measured from the top left corner, which stays in place. So the panel grows by
-  // the distance that a drag would have moved it.
+  // `grip` is relative to the panel's top left corner, so `x` and `y` are where a move would put that corner.
+  // A resize leaves the corner in place, and grows the panel by the same distance instead.
   const wanted = isResize
     ? { ...box, w: Math.min(COLUMNS - box.x, box.w + x - box.x), h: box.h + y - box.y }
     : { ...box, x, y };

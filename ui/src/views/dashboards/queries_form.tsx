@@ -41,8 +41,8 @@ interface FieldsProps {
 }
 
 /**
- * The input for a query's legend. `absent` is stored if the input is empty. It is a parameter because Loki's
- * data source has no automatic legend.
+ * The input for a query's legend. `absent` is the `legendFormat` to store if the input is empty. The caller
+ * chooses it, because Loki's data source has no automatic legend.
  */
 function Legend({ target, onChange, absent }: FieldsProps & { absent: string }) {
   const { legendFormat } = target;

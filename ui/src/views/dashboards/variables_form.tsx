@@ -126,8 +126,8 @@ export function VariablesForm({ json: dashboard, onChange }: FormProps) {
       // Drop the `options` and `definition` that Grafana saved for the old query, because they would
       // contradict the new query.
       const { options: _, definition: __, current, ...rest } = changed;
-      // A saved selection is kept, because it may still be among the new values. The saved text of a variable
-      // with a single value is dropped, because it would hide the new default.
+      // A saved selection is kept, because it may still be among the new values. For a text box or a
+      // constant, the saved value is dropped, because it would hide the new default.
       const selection = isSameType &&
         !TYPES_WITH_ONE_VALUE.includes(text(json['type'])) &&
         current && { current };

@@ -38,7 +38,7 @@ export interface ConfigDraft {
   entered?: string | undefined;
   /** The last text that the node has checked, and the same without typed secrets. Only the latter survives a reload. */
   checked?: { text: string; withoutSecrets: string };
-  /** Whether a reload has lost the changes after that check. */
+  /** Whether a reload has lost the changes that were made after the text in `checked`. */
   isPartial?: boolean;
 }
 

@@ -36,8 +36,8 @@ function useBand(query: string, labels: Labels | undefined, grid: Grid) {
       queryRange(restricted(`anomaly_${edge}(${query})`, [labels ?? {}]), grid, { signal, with: { read } });
     const edges = await Promise.all([request('lower'), request('expected'), request('upper')]);
     const [lower, expected, upper] = edges.map(({ lines }) => lines[0]?.values);
-    // Rewrite the notes so that they equal the same notes from the explanation. Otherwise they would differ
-    // in the function's name, and in a position within the query that is generated here.
+    // The explanation returns the same notes, but with another function name and another position in the
+    // query. Use its function name and remove the position, so that the duplicates have equal texts.
     const notes = edges[1].notes.map((note) =>
       note.replace(/ \(\d+:\d+\)$/, '').replace('anomaly_expected', 'anomaly_score'),
     );

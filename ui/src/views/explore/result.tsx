@@ -78,7 +78,8 @@ function nonFiniteNote(matrix: Matrix): string | undefined {
  * finger can't open a tooltip.
  */
 function columnsOf(unit: Unit, zone: Zone, isAlone: boolean): Column<Row>[] {
-  // A narrow screen has room for one value: the exact one if there is no graph.
+  // A narrow screen has room for only one value column. It shows the exact value if the table is shown
+  // without a graph (`isAlone`), and the rounded value otherwise.
   const columns: Column<Row>[] = seriesColumns(unit).map((column, at) =>
     at === 1 ? { ...column, wide: isAlone } : column,
   );

@@ -85,7 +85,8 @@ function countLoaded(lines: Line[], span: Span): Counts {
 async function countStored(query: string, span: Span, signal: AbortSignal): Promise<Counts> {
   const counts = emptyCounts(span, false);
   const { grid } = counts;
-  // Each step counts the lines before it, so the query is evaluated at the ends of the bars.
+  // The value at a step counts the lines since the previous step, so the query is evaluated at the ends of
+  // the bars.
   const ends = { ...grid, start: grid.start + grid.step };
   const { lines } = await queryLogRange(countQuery(query, LEVEL_LABEL, grid.step * 1e3), ends, {
     signal,

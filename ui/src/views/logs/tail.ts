@@ -15,7 +15,9 @@ export const MAX_TAIL_LINES = 10_000;
 const MAX_SIZE = 32 << 20;
 const POLL_MS = 500;
 const FIRST = { lines: 100, ms: 15 * 60e3 };
-/** After this many responses in a row with more lines waiting, the tail starts again with the newest. */
+/**
+ * If this many responses in a row say that more lines are waiting, the tail skips ahead to the newest lines.
+ */
 const MAX_RESPONSES_BEHIND = 20;
 
 interface Tail {

@@ -151,8 +151,9 @@ function Editor({ tenant, stored, fragments, mayChange, tab, onTab, isJustSaved,
   const save = async (replaced: StoredConfig | undefined) => {
     const saved = { text, templates: (replaced ?? draft).templates, base: replaced };
     const checked = await checkConfig(saved);
-    // If somebody else has removed a secret, the check fails too. In that case the conflict is shown, because
-    // it explains the problem better.
+    // The check also fails if somebody else has meanwhile removed a secret that the draft uses. So if the
+    // stored version has changed, show the conflict instead of the errors, because it explains the problem
+    // better.
     const isOutdated = checked.errors.length > 0 && (await fetchConfig(tenant))?.etag !== replaced?.etag;
     if (!isOutdated) assertValid(checked);
     if (!isOutdated && (await saveConfig(tenant, saved))) reload(true);

@@ -22,8 +22,8 @@ const MIN_AXIS_MS = 20e3;
 interface ScatterProps {
   traces: Summary[];
   /**
-   * The time range in which `traces` holds all matching traces. If the range is undefined, older traces are
-   * missing.
+   * The time range of the search, if `traces` holds all matching traces in it. It is undefined if the result
+   * was cut off or may be incomplete.
    */
   range: Span | undefined;
   zone: Zone;

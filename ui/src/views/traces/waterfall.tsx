@@ -192,7 +192,7 @@ export function Waterfall(props: WaterfallProps) {
     // The heading covers one row.
     const [top, room] = [index * ROW_PX, element.clientHeight - 2 * ROW_PX];
     const nearest = Math.min(top, Math.max(top - room, element.scrollTop));
-    // After a jump, the rows around the selected one are of interest too.
+    // If the selected row is more than one row out of sight, centre it, so that the rows around it show too.
     element.scrollTop = Math.abs(nearest - element.scrollTop) > ROW_PX ? top - room / 2 : nearest;
     scrolled();
   }, [index, jumps]);
