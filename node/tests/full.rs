@@ -231,8 +231,8 @@ fn memory_mib(cluster: &Cluster, key: &str) -> usize {
 }
 
 /// Asserts that the peak memory is within the budget. The pages of the binary are subtracted, because a test build is
-/// large. The node's own accounting does include those pages, but responses with long lists may exceed its budget, just
-/// as queries may.
+/// large. That leaves some slack, which is needed: like queries, responses with long lists may use memory on top of the
+/// budget.
 #[track_caller]
 fn assert_peak_within(cluster: &Cluster, budget_mib: usize) {
     let peak_mib = memory_mib(cluster, "VmHWM") - memory_mib(cluster, "RssFile");

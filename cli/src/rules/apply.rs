@@ -1,4 +1,5 @@
-//! `quorate rules apply` and `delete`. Either all files are applied, or none.
+//! `quorate rules apply` and `delete`. Either all files are applied, or none. Only an older node applies them one by
+//! one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -87,7 +88,9 @@ fn awaits_finalization(error: &anyhow::Error) -> bool {
 
 pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
     let set = read(&args).context("nothing is applied")?;
-    // Without this check, a Loki rule file that is also valid PromQL would prune all PromQL rules.
+    // `--prune` deletes rules in every language that the files use. If one of several Loki rule files is also valid
+    // PromQL, it is read as PromQL, and the tenant's PromQL rules would be pruned too. So a mix of languages needs
+    // `--all-languages`.
     let groups = set.namespaces.values().flat_map(|namespace| &namespace.groups);
     let languages: BTreeSet<Language> = groups.map(|group| group.language).collect();
     ensure!(
@@ -114,8 +117,8 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
         "nothing is applied: the rule files have {bytes} bytes, and the limit is {MAX_RULE_BYTES}"
     );
     let client = args.connect.client().await?;
-    // Skip the check if there is a LogQL group: an older node refuses that by itself, and the check needs the role
-    // `read`.
+    // An older node refuses files with a LogQL group by itself. So ask for the node's version only if the files have no
+    // such group, because asking needs the role `read`, which the caller may lack.
     if !languages.contains(&Language::LogQl) {
         refuse_logql_at_older_node(&client, &request.languages).await?;
     }

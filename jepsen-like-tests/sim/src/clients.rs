@@ -373,6 +373,5 @@ where
         }
         Some(response)
     };
-    // The future is boxed so that it can be sent: what `call` borrows ends before the first wait.
     R::timeout(wait_limit, Box::pin(calling)).await.ok().flatten()
 }

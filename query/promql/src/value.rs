@@ -26,9 +26,9 @@ pub struct EvalOptions<'a> {
     pub delayed_name_removal: bool,
     /// Lets `rate` and similar functions use start timestamps, and `start_timestamp` return them, where they are known.
     pub use_start_timestamps: bool,
-    /// Whether series are aggregated one by one in the order of their labels. The last bits of a result then depend
-    /// neither on where the series are stored nor on the other steps. A query that compares series with their past
-    /// always aggregates in this way.
+    /// Whether series are aggregated one by one in the order of their labels. The rounding of a result at a step then
+    /// doesn't depend on where the series are stored, or on which other steps the query evaluates. A query that calls
+    /// `forecast` or an `anomaly_*` function always aggregates in this way.
     pub fixed_order: bool,
     /// The maximum number of steps of the query, and of each subquery in it.
     pub max_steps: u64,

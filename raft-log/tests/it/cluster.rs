@@ -144,13 +144,13 @@ async fn a_leader_reads_with_a_majority_that_follows_it() {
     let follows = |node| cluster.group(node).last_vote().unwrap();
     let group = cluster.group(leader);
     assert_eq!(group.read_index_with(&[follows(rest[0])]), Some(index));
-    // The leader's own vote and a non-member's vote are not a majority, even if the leader's vote is also passed as an
-    // argument. A follower returns no read index, whatever votes it is given.
+    // The leader always counts its own vote. Passing that vote again, or the vote of a non-member, makes no majority.
     let stranger = LastVote {
         replica: 999,
         ..follows(rest[0])
     };
     assert_eq!(group.read_index_with(&[follows(leader), stranger]), None);
+    // A follower returns no read index, whatever votes it is given.
     let follower = cluster.group(rest[0]);
     assert_eq!(
         follower.read_index_with(&[follows(leader), follows(rest[1])]),

@@ -1,5 +1,5 @@
 // The Hosts view: the built-in dashboards for hosts, containers, services and processes. Silent hosts come
-// first, then the busiest.
+// first, then the rows that "Find the odd one out" has marked, then the busiest.
 
 import { useMemo } from 'preact/hooks';
 import { get, type Labels } from '../api';

@@ -1,4 +1,4 @@
-// The Map view: the hosts that have a place, or another metric with location labels.
+// The Map view. It shows the hosts that have location labels, or a chosen metric that has such labels.
 
 import { get } from '../api';
 import { Empty, ErrorMessage, Placeholder } from '../components';

@@ -521,7 +521,7 @@ async fn a_change_that_was_decided_for_an_earlier_membership_is_refused() {
     cluster.stop().await;
 }
 
-/// A leader steps down permanently when it offers its leadership to another replica. If the leader were the only voter
+/// A leader stops leading as soon as it offers its leadership to another replica. If the leader were the only voter
 /// by then, no leader would ever be elected again. So the transfer must be refused.
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_not_offered_to_a_replica_that_is_losing_its_vote() {

@@ -191,8 +191,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_distant_node_whose_replicas_lag_does_not_wait_for_each_shard_in_turn() {
-        // The query waits one round trip for its own replica, and another one for the other node's.
         let began = Instant::now();
+        // The delay stands for two round trips of a read: one for the local replica, and one for another node's.
         let delay = Duration::from_millis(810);
         assert_eq!(rounds_of(8, delay, 1_000).await, [1, 4, 3]);
         assert_eq!(began.elapsed(), 3 * delay);
