@@ -305,7 +305,8 @@ fn add_login(config: &mut HttpConfig, args: &AgentArgs) -> anyhow::Result<()> {
             !args.login.names_token() && !names_certificate,
             "--http-config-file or --url has a login, and --token-file or --certificates-dir specifies another; use only one"
         );
-        // The file has its own credentials, so the environment is ignored.
+        // `--http-config-file` or a URL has its own credentials, so those in the environment are ignored. Continue only
+        // if `--certificates-dir` was given as a flag, to use its certificate authority.
         if !args.login.names_certificates() {
             return Ok(());
         }

@@ -294,8 +294,9 @@ async fn probe(client: &Client, address: &str) -> Option<ProbeError> {
         let greeted = greet(address, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
         match greeted {
             Err(error) => Some(ProbeError::Connection(error.to_string())),
-            // Check whether this is an HTTP port. No response means that the peer is busy or speaks only HTTP/1, and a
-            // node's HTTP port sends empty settings followed by GOAWAY.
+            // Two responses suggest an HTTP port, so confirm that with an HTTP/1 request. An empty response means that
+            // the peer is busy or speaks only HTTP/1. Empty settings followed by GOAWAY are what a node's HTTP port
+            // sends.
             Ok(response)
                 if response.is_empty()
                     || matches!(response[..], [0, 0, 0, 0x4, _, _, _, _, _, _, _, _, 0x7, ..]) =>

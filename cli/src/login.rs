@@ -103,7 +103,8 @@ impl LoginArgs {
         let mut token = self.token_file.clone().map(Token::File).or(text.map(Token::Text));
         let token_is_first = self.names_token() && !self.names_certificates();
         let folder = self.certificates_dir.as_ref();
-        // Given both a certificate and a token, a node uses the token only if the certificate has no roles.
+        // Leave out the client certificate if the token takes precedence. A node that gets both would use the token
+        // only if the certificate has no roles.
         let own = folder.filter(|folder| !token_is_first && folder.join("tls.crt").exists());
         let mut warnings = Vec::new();
         match own {

@@ -90,8 +90,8 @@ fn advise(tenant: &Tenant) -> Result<Advised> {
     tenant.get("analysis/advise", &[("history", HISTORY)])
 }
 
-/// Waits until every node has recorded which metrics are read for longer than the period that the advice covers. A node
-/// stores its record when it sees a new read, so each attempt sends every node a new query.
+/// Waits until every node has been recording which metrics are read for longer than `HISTORY`, the period that the
+/// advice covers. A node stores its record when it sees a new read, so each attempt sends every node a new query.
 fn await_observation(cluster: &Running, other: &Tenant) -> Result<()> {
     until(Duration::from_secs(60), || {
         for target in &cluster.targets {

@@ -168,7 +168,8 @@ pub(super) fn run(args: &Args, directory: &Path) -> Result<()> {
     )?;
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;
     let loading_cpu_s = node.cpu_seconds()?;
-    // Without a restart, the function could reuse memory that the writes have freed, which would hide its own use.
+    // Restart the node. Otherwise `anomaly_score` could reuse memory that the writes have freed, and its own memory use
+    // wouldn't show in the measurement.
     node.stop()?;
     let mut node = start()?;
     node.await_quiet(Duration::from_secs(args.quiet_seconds))?;

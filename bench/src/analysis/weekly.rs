@@ -59,7 +59,8 @@ type AtOffset<'a> = &'a dyn Fn(i64) -> String;
 type Rule = fn(AtOffset<'_>) -> String;
 
 /// The alerting rules that are compared. The third is the best of 24 forms of plain PromQL on the series that
-/// `anomaly_score` was tuned on. Its threshold makes both raise about as many false alerts on those series.
+/// `anomaly_score` was tuned on. Its threshold is chosen so that it raises about as many false alerts on those series
+/// as `anomaly_score` does.
 const METHODS: [(&str, Rule); 3] = [
     ("anomaly_score", |x| format!("abs(anomaly_score({})) > 1", x(0))),
     ("three standard deviations", |x| {

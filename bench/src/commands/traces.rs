@@ -156,7 +156,7 @@ fn measure_cost(
 }
 
 /// Makes span metrics count spans of any age. The spans cover the last hour, so most would be left out otherwise. The
-/// command's exit status is ignored, because earlier releases refuse it, and count spans of any age anyway.
+/// command's exit status is ignored: earlier releases refuse the command, but they already count spans of any age.
 fn count_old_spans(running: &Running) -> Result<()> {
     let arguments = ["traces", "span-metrics", "set", "--max-age=0"];
     running.command()?.args(arguments).output()?;

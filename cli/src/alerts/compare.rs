@@ -169,8 +169,8 @@ fn examples(config: &NotifyConfig) -> anyhow::Result<Vec<Alert>> {
     Ok(examples)
 }
 
-/// Adds to `all` a label set that leads to `route`, and one for each route below it. A regular expression is satisfied
-/// only if one of its alternatives is plain text.
+/// Adds to `all` a label set that leads to `route`, and one for each route below it. For a matcher with a regular
+/// expression, a matching label value is found only if one of the expression's alternatives is plain text.
 fn add_labels_of_routes<'a>(
     config: &'a NotifyConfig,
     route: usize,

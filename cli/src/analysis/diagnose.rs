@@ -181,8 +181,8 @@ fn describe_logs(logs: &LogChanges, time: f64) -> String {
     )
 }
 
-/// Describes a changed log pattern, starting with its `rank`. The text includes a query with the pattern. It is not a
-/// table, because the query would wrap there and couldn't be copied.
+/// Describes a changed log pattern, starting with its `rank`. The description includes a query with the pattern. It is
+/// plain text, because in a table the query would wrap and couldn't be copied.
 fn describe_pattern(change: &PatternChange, rank: usize, time: f64) -> String {
     let mut counts = change.show_counts();
     if change.before > 0 {

@@ -98,8 +98,8 @@ impl ExportArgs {
     fn selectors(&self) -> anyhow::Result<Vec<Vec<Matcher>>> {
         let mut selectors = parse_selectors(&self.matches)?;
         if self.to_tenant.is_some() {
-            // Add a second selector for the start timestamps. They are samples of hidden series, which only this
-            // matcher selects.
+            // For each selector, add a second one that selects the start timestamps. They are stored as samples of
+            // hidden series, which a selector finds only if it has the matcher `START_TIMESTAMPS`.
             let hidden = parse_selectors(&[format!("{{{START_TIMESTAMPS}}}")])?.concat();
             let starts = selectors.iter().map(|matchers| [&matchers[..], &hidden].concat());
             selectors.extend(starts.collect::<Vec<_>>());
@@ -118,7 +118,8 @@ impl ExportArgs {
         Ok(store.find(choice.unwrap_or_default()).await?)
     }
 
-    /// Returns a name that is the same for all runs of this command.
+    /// Returns a name for the export's state file and scratch directory. All runs with the same source, selection and
+    /// destination get the same name.
     fn name(&self, store: &BackupStore, cluster: &str) -> anyhow::Result<String> {
         let times = [&self.start, &self.end].map(|time| time.as_ref().map(|time| &time.text));
         let file = self.openmetrics.as_ref().map(std::path::absolute).transpose()?;

@@ -116,8 +116,8 @@ async fn around(
             "can't find the stream of the line at {}; a query with --context must neither drop nor change its labels",
             show_time_ns(time_ns)
         );
-        // Narrow the lines with this time down to those whose text was found. If no text is equal, the query has
-        // rewritten the texts, and any of these lines may be the match.
+        // Several lines may have this time, so keep only those whose text is in `found`. If there is no such line, the
+        // query has rewritten the texts, and any line with this time may be the match.
         let texts = BTreeSet::from_iter(found.iter().map(|line| &line.text));
         if hits.iter().any(|at| texts.contains(&lines[*at].text)) {
             hits.retain(|at| texts.contains(&lines[*at].text));

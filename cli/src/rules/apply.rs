@@ -117,8 +117,8 @@ pub(super) async fn run(args: ApplyArgs) -> anyhow::Result<()> {
         "nothing is applied: the rule files have {bytes} bytes, and the limit is {MAX_RULE_BYTES}"
     );
     let client = args.connect.client().await?;
-    // An older node refuses files with a LogQL group by itself. So ask for the node's version only if the files have no
-    // such group, because asking needs the role `read`, which the caller may lack.
+    // Check the node's version only if the files have no LogQL group, because an older node refuses such files anyway.
+    // The check is avoided where possible, because it needs the role `read`, which the caller may lack.
     if !languages.contains(&Language::LogQl) {
         refuse_logql_at_older_node(&client, &request.languages).await?;
     }
@@ -176,7 +176,8 @@ fn read(args: &ApplyArgs) -> anyhow::Result<RuleSet> {
         "--namespace is for a single file"
     );
     let set = set.checked()?;
-    // With --prune, a mistyped path would delete the rules that it was meant to update.
+    // Refuse a path in which no rule file was found. It may be mistyped, and `--prune` would then delete the rules that
+    // the user meant to update.
     ensure!(set.empty.is_empty(), set.empty.join("\n"));
     Ok(set)
 }
@@ -216,8 +217,8 @@ async fn refuse_logql_at_older_node(client: &Client, languages: &[String]) -> an
     Ok(())
 }
 
-/// Returns the language of a namespace. Fails if the namespace has both languages, because their groups may come from
-/// different sources.
+/// Returns the language of a namespace. Fails if the namespace has groups in both languages, because the PromQL groups
+/// and the LogQL groups may come from different sources.
 async fn only_language(client: &Client, namespace: &str) -> anyhow::Result<Vec<String>> {
     let groups = match client.rules().await {
         // The role `rules` may delete groups without being allowed to read them. Then no language is sent, and the

@@ -113,7 +113,8 @@ fn rows_of(id: &str, samples: &[&(LabelSet, f64)]) -> Option<Vec<Row>> {
         days: named(DAYS).next()?.1 as i64,
         ..Row::default()
     };
-    // The labels that the target lacks come from the events.
+    // Find the labels that the SLO is split by. They come from the series of its events, so the series of its target
+    // lacks them.
     let by = |labels: &LabelSet| -> BTreeMap<String, String> {
         let others = labels
             .iter()

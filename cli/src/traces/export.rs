@@ -157,7 +157,8 @@ impl Export {
     /// Writes these traces whole, and returns the ids that are unknown.
     async fn traces(&mut self, ids: &[String]) -> anyhow::Result<Vec<String>> {
         let mut unknown = Vec::new();
-        // Fetch a chunk completely before writing it. A call that kept running while the output blocks would time out.
+        // Wait for all concurrent calls of a chunk before writing any of its traces. Otherwise, a call that is still
+        // pending while the output blocks would time out.
         for ids in ids.chunks(CONCURRENT_TRACES) {
             let firsts = try_join_all(ids.iter().map(|id| self.page(id, &[]))).await?;
             for (id, first) in ids.iter().zip(firsts) {

@@ -100,8 +100,8 @@ struct Service {
     leaked: Shared<Vec<File>>,
 }
 
-/// Runs a service, and prints its address. Until standard input is closed, it reads the names of switches to toggle and
-/// of causes to activate from there.
+/// Runs a service and prints its address. Then reads standard input until it is closed: each line names a switch to
+/// toggle or a cause to activate.
 pub(in crate::analysis) fn run(args: &Args) -> anyhow::Result<()> {
     setrlimit(
         Resource::Nofile,

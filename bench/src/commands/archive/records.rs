@@ -27,7 +27,8 @@ const LOCAL_RETENTION: Duration = Duration::from_secs(1);
 /// The maximum share of an archived batch that may stay on the local disk. Only the fingerprints of requests should
 /// remain there.
 const MAX_LOCAL_SHARE: f64 = 0.05;
-/// The repetitions of the two benchmarks' reads whose ids are looked up: an early one, a middle one and a late one.
+/// Selects the ids that are looked up. In `bench traces` and `bench logs`, each repetition of a read asks for a
+/// different id. These are the numbers of an early, a middle and a late repetition.
 const LOOKUPS: [u64; 3] = [1, 5, 10];
 const MAX_LOOKUP_S: f64 = 2.0;
 const MAX_READ_PERCENT: f64 = 2.0;

@@ -72,7 +72,8 @@ impl Args {
     }
 
     fn cases(&self) -> Vec<(Grouping, Kill)> {
-        // Over the limit, no alert is delivered. So there is no halfway point, and grouping makes no difference.
+        // If the storm exceeds `alerting.max_alerts`, none of its alerts is delivered. So there is no delivery during
+        // which to kill the leader, and grouping makes no difference.
         if self.is_over_limit() {
             return vec![(Grouping::One, Kill::Never)];
         }

@@ -86,7 +86,8 @@ pub(super) async fn run(args: RestoreArgs, reader: TenantReader) -> anyhow::Resu
     print::note(format_args!(
         "reading tenant {tenant} of backup {backup}, for tenant {target}"
     ));
-    // The name is deterministic, so that a later run of the same command removes what an interrupted one has left.
+    // The name of the scratch directory is deterministic, so that a later run of the same command removes the files
+    // that an interrupted run has left.
     let name = xxh3_64(format!("{} {backup} {tenant} {target}", store.url()).as_bytes());
     let scratch_dir = args.scratch_dir.clone().unwrap_or_else(std::env::temp_dir);
     let selection = TenantSelection {

@@ -99,7 +99,7 @@ impl LocalRetention {
         }
         if local_ms >= retention_ms {
             // A tenant can't keep samples for longer than the cluster's retention, but it can keep spans and lines for
-            // longer. So only their warnings mention an exception.
+            // longer. So only the warnings about spans and lines mention an exception.
             let exception = if self.is_of_samples() {
                 ""
             } else {

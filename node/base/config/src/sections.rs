@@ -600,7 +600,7 @@ impl Config {
 
 impl Config {
     /// Whether `insecure` admits every request without a credential. This is false if a source of credentials is
-    /// configured, because the node may then be behind a proxy that terminates TLS.
+    /// configured, because `insecure` may then be set only to run the node behind a proxy that terminates TLS.
     pub fn admits_everybody(&self) -> bool {
         self.insecure && !self.has_source_of_credentials()
     }

@@ -122,8 +122,8 @@ fn verify(selection: &DirArgs) -> anyhow::Result<()> {
     database::conclude(problems)
 }
 
-/// Returns how far the log of each replica is purged. A replica that has left its group is omitted, because its data is
-/// erased before its log is.
+/// Returns how far the log of each replica is purged. A replica that has left its group is omitted: its data is erased
+/// before its log is, so comparing the two would report the erased records as lost.
 fn purged(db: &quorate_cluster::Db) -> io::Result<BTreeMap<LogKey, LogPosition>> {
     let logs = inspect_logs(db, |_, _, _, _| ControlFlow::Break(()))?;
     let purged = logs

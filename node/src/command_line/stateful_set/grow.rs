@@ -72,8 +72,9 @@ pub(super) async fn grow(args: &GrowArgs) -> anyhow::Result<()> {
         set => Some(set.with_context(|| format!("can't read the StatefulSet {name}"))?),
     };
     let Some(template) = set.as_ref().map(|set| &set["spec"]["volumeClaimTemplates"][0]) else {
-        // Enlarge the claims even without a StatefulSet. Claims outlive their StatefulSet, and the next change would
-        // find no difference in size and so wouldn't enlarge them.
+        // Enlarge the claims even without a StatefulSet, because claims outlive their StatefulSet. The release is about
+        // to create a StatefulSet whose template has the new size, so a later run would find no difference in size and
+        // would never enlarge the claims.
         enlarge_claims(&api, args).await?;
         return print::line("There is no StatefulSet yet.");
     };

@@ -73,8 +73,8 @@ impl Entry<'_> {
         self.routed?.acknowledgement.as_deref()
     }
 
-    /// Whether the alert fires and is neither acknowledged nor suppressed. An alert that is meant to fire is never
-    /// unhandled.
+    /// Whether the alert fires and is neither acknowledged nor suppressed. An alert that is meant to fire, such as a
+    /// Watchdog, never counts as unhandled.
     pub fn is_unhandled(&self) -> bool {
         matches!(self.urgency(), Urgency::Critical | Urgency::Firing) && self.acknowledgement().is_none()
     }

@@ -344,8 +344,8 @@ impl Checker<'_> {
             Duration::from_secs(60),
         );
         self.at_most("raft.spare_lag", &raft.spare_lag, Duration::from_millis(500));
-        // A leader may serve until its lease is over, so the quorum timeout must not be shorter than the longest
-        // election timeout.
+        // A leader's lease lasts for the longest election timeout. With a shorter quorum timeout, the leader would give
+        // up while its lease still allows it to serve.
         self.ordered(
             ("raft.election_timeout_max", &raft.election_timeout_max),
             ("raft.quorum_timeout", &raft.quorum_timeout),

@@ -50,7 +50,8 @@ impl Report {
         panels.retain(|panel| !panel.is_row());
         let sources = Sources::of(dashboard);
         let library = Library::of(dashboard);
-        // Every panel may refer to the same large model, so each model is checked only once.
+        // Many panels may refer to the same library panel, whose model can be large. So each model is checked only
+        // once.
         let mut checked: HashMap<&str, Vec<String>> = HashMap::new();
         let mut problems = Vec::new();
         for panel in &panels {

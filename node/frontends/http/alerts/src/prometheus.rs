@@ -308,8 +308,8 @@ fn page<'a>(params: &Params, mut groups: Vec<RuleGroup<'a>>) -> Result<RuleGroup
     })
 }
 
-/// Returns the page token for a group. The token names the group and not its index, so that a change between two pages
-/// skips no group.
+/// Returns the page token for a group. The token identifies the group by its file and name instead of its index, so
+/// that no group is skipped if the list changes between the requests for two pages.
 fn token_of(group: &RuleGroup<'_>) -> String {
     let file_hash = xxh3_64(group.file.as_bytes());
     format!("{:016x}", xxh3_64_with_seed(group.name.as_bytes(), file_hash))

@@ -89,7 +89,8 @@ pub(crate) fn permits() -> FairQueue {
     })
 }
 
-/// Reads the first lines before the upgrade, so that a wrong query gets an error that all clients show.
+/// Handles a request for a tail. The first lines are read before the connection is upgraded to a WebSocket, so that an
+/// invalid query gets an HTTP error, which all clients show.
 pub(crate) async fn tail(app: App, permits: FairQueue, request: Request) -> Response {
     let opened = async {
         let (mut head, _) = request.into_parts();

@@ -68,7 +68,8 @@ async fn matchers(call: &Call) -> Result<Vec<Matcher>, ApiError> {
     if text.replace(' ', "") == "{}" {
         return Ok(Vec::new());
     }
-    // A PromQL selector that is entirely in braces is also a valid LogQL selector.
+    // The text is parsed as a PromQL selector below. Require it to be entirely in braces, because only such a selector
+    // is also a valid LogQL selector.
     if !(text.trim_start().starts_with('{') && text.trim_end().ends_with('}')) {
         return Err(invalid(
             "query",

@@ -145,8 +145,8 @@ pub(crate) async fn put(State(app): State<App>, request: Request) -> Response {
     respond_yaml(put.await)
 }
 
-/// Returns warnings about gaps in schedules and about settings without effect. The configuration was already accepted,
-/// perhaps by a leader of an older version.
+/// Returns warnings about gaps in schedules and about settings without effect. Errors are reported as warnings too,
+/// because the configuration was already accepted, perhaps by a leader of an older version.
 fn warnings(source: &NotifySource, now_ms: i64) -> Vec<String> {
     let read = NotifyConfig::read_stored(&source.text, &source.templates);
     let all = read.map_or_else(|diagnostics| diagnostics, |config| config.warnings_at(now_ms));

@@ -78,8 +78,8 @@ impl Arguments for ListAlerts {
             parse_matchers(&text).map_err(|error| invalid("match", &error.to_string()))
         })
         .await?;
-        // The request for the health may wait in a queue. Make it first, so that the large lists aren't held in memory
-        // during the wait.
+        // The request for the health may wait in a queue. Send it first, so that the large lists of rules and alerts
+        // aren't held in memory during the wait.
         let health = ask(call, RulerRequest::Health).await?;
         let responses = try_join(ask(call, RulerRequest::Rules), ask(call, RulerRequest::Alerts)).await?;
         let (RulerResponse::Rules(groups), RulerResponse::Alerts(routed)) = responses else {

@@ -115,7 +115,8 @@ fn write_vector(report: &mut Report, samples: &[VectorSample], limit: usize) {
     report.list(List::new("series", limit, advice), items);
 }
 
-/// Adds the extremes of all series, which show whether a series that is left out is remarkable.
+/// Adds the minimum and the maximum over all series. They show whether a series that is left out of the report has
+/// unusually high or low values.
 fn write_extremes(report: &mut Report, series: usize, values: impl Iterator<Item = f64>) {
     if series > 1 {
         let (min, max) = values.fold((f64::NAN, f64::NAN), |(min, max), value| {
