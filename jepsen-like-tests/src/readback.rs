@@ -41,7 +41,8 @@ pub async fn check(nodes: &[Node], level: ReadLevel, history: &[Operation]) -> R
 }
 
 /// Checks a run after its faults are healed and its load has stopped. Replicas must be equal, every node must return
-/// all samples at every read level, PromQL results must match, and the history must be consistent.
+/// all samples at the read levels `linearizable` and `local`, PromQL results must match, and the history must be
+/// consistent.
 ///
 /// All reads are recorded, so that the recorder's file can be checked again without the cluster.
 ///

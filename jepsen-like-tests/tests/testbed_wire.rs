@@ -117,7 +117,7 @@ impl Ends {
             let number = NUMBER.fetch_add(1, Relaxed) as u32;
             self.send(from, to, number)?;
             let limit = if expected.contains(&pair) { SOON } else { NEVER };
-            // Ignore late datagrams of earlier checks.
+            // Compare the number, so that a late datagram of an earlier check doesn't count as a connection.
             if self.receive(to, 1, limit)?.contains(&number) {
                 connected.push(pair);
             }

@@ -1,5 +1,7 @@
-//! Simplifies a filter for a row group that is read only because its attributes may match. A test of the text is
-//! dropped from the filter if the index shows that no text in the row group passes it.
+//! Simplifies a filter that tests both a record's text and its attributes.
+//!
+//! A row group may have to be read for its attributes, although the index shows that none of its texts can match. For
+//! that row group, the test of the text is replaced with `false`.
 
 use std::borrow::Cow;
 
@@ -14,9 +16,9 @@ use crate::scan::{Scanner, Source};
 const CACHED_LOOKUPS: usize = 24;
 
 impl Scanner {
-    /// Returns a filter that selects the same rows of `source` as `filter`. If `filter` has a test of any attribute and
-    /// `source` is a local row group, the tests of the text that no row passes, according to the index, are left out.
-    /// Otherwise `filter` is returned unchanged.
+    /// Returns a filter that selects the same rows of `source` as `filter`. It is simplified only if `filter` tests
+    /// `FieldLocation::AnyAttribute` and `source` is a row group that isn't archived. In that case, a test of the text
+    /// is replaced with `false` if the index shows that no row passes it.
     pub(crate) fn simplified<'a>(&self, filter: &'a Filter, source: &Source) -> Result<Cow<'a, Filter>> {
         match source {
             // Skip archived blocks, because reading their index would cost more requests to the object store.

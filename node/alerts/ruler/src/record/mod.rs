@@ -25,7 +25,8 @@ pub(crate) fn is_out_of_capacity(error: &ApiError) -> bool {
     )
 }
 
-/// Writes the samples of several rules, and returns for each rule which of its samples were refused.
+/// Writes the samples of several rules. Returns for each rule how many of its samples were refused and why, or `None`
+/// if none were.
 pub(crate) async fn write_each(
     recorder: &dyn Recorder,
     tenant: &Arc<str>,

@@ -160,8 +160,8 @@ fn change_of_voters(
         wanted.moving.as_ref().map(|m| &m.step),
         Some(MoveStep::Switching { .. })
     ) {
-        // A move that can't be reverted must continue without its lost replicas, because no repair can begin before it
-        // is finished.
+        // Don't wait for lost replicas to catch up, because no repair can begin until the move is finished. `next_step`
+        // may still revert the move instead.
         required = &required - &followers.lost;
     }
     if let Some(wait) = followers.missing(&voters, &required) {

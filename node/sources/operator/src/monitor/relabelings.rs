@@ -1,4 +1,5 @@
-//! The relabelings of a job: rules with the same result as those that the operator generates, and then the monitor's own.
+//! The relabelings of a job. First come rules with the same result as those that the Prometheus operator generates, and
+//! then the monitor's own rules.
 //!
 //! The operator also generates rules for the label selector and for sharding. Here the selector is applied before a
 //! target gets labels, and the nodes divide the targets among themselves.
