@@ -230,11 +230,13 @@ impl Tier {
         step.needing(&[Build::Programs, Build::Mutants])
     }
 
+    /// Returns the step for a test under a real kubelet. The step runs alone. All processes of its Kubernetes share one
+    /// control group, which gets too little CPU time for Raft's timeouts when other steps keep many threads busy.
     fn kubelet(&self, test: &Test) -> Step {
         let name = format!("kubelet/{}", function(test));
         Step {
             skip_reason: (!self.has_micromamba).then_some("micromamba is not installed"),
-            ..Step::new(name, make(["test-kubelet"], &test.name), LONG_LIMIT).of_kind(Kind::Installing)
+            ..Step::new(name, make(["test-kubelet"], &test.name), LONG_LIMIT).of_kind(Kind::Exclusive)
         }
     }
 
