@@ -258,7 +258,9 @@ impl Tier {
                 suite: "simulation",
                 names: mutants::all_simulated().map(|bug| bug.name).collect(),
                 per_step: 16,
-                kind: Kind::Computing,
+                // Some of these bugs take many seeds to show, and the time limit for catching a bug assumes an idle
+                // machine.
+                kind: Kind::Exclusive,
             },
             Bugs {
                 suite: "tests",
