@@ -281,7 +281,12 @@ async fn forgotten_vote(stage: &Stage) -> Result<bool> {
     stage.acknowledged(60).await?;
     let restarted = stage.shard_at(1, voter).await?;
     let has_voted = elected.leader_node.is_some_and(|node| node != leader);
-    Ok(has_voted && restarted.term < elected.term)
+    // A voter that has forgotten its vote either follows the old leader in the old term, or helps to elect a second
+    // leader for the term in which it had voted.
+    let is_in_old_term = restarted.term < elected.term;
+    let has_other_leader = restarted.leader_node.is_some() && restarted.leader_node != elected.leader_node;
+    let has_voted_twice = restarted.term == elected.term && has_other_leader;
+    Ok(has_voted && (is_in_old_term || has_voted_twice))
 }
 
 /// Wipes a node's disk once the log is purged, so that the node gets a snapshot.
