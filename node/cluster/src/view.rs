@@ -80,6 +80,11 @@ impl View {
         self.tenants.limit(limit, Some(tenant), &self.limits)
     }
 
+    /// Whether this view has the same limits as `cluster`, in the same epoch of quotas.
+    pub(crate) fn has_limits_of(&self, cluster: &Cluster) -> bool {
+        self.limits == cluster.limits && self.tenants.has_limits_of(&cluster.tenants)
+    }
+
     /// Returns the current epoch of quotas, which every shard has to adopt. It is 0 while no tenant has a series limit.
     pub fn quota_epoch(&self) -> u64 {
         self.tenants.quota_epoch(&self.limits)

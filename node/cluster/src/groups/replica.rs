@@ -166,7 +166,7 @@ impl Replica {
     /// Waits until this replica has applied every entry that was committed before the call, so that a read of its state is
     /// linearizable. Getting the read index and applying may each take `timeout`.
     pub async fn catch_up(&self, timeout: Duration) -> Result<(), ApiError> {
-        catch_up(&self.group, timeout).await
+        catch_up(&self.group, timeout).await.map(drop)
     }
 
     /// See [`ReplicaState::flush_bytes`].
@@ -242,13 +242,14 @@ impl Replica {
     }
 }
 
-/// See [`Replica::catch_up`].
+/// Does what [`Replica::catch_up`] does for any group, and returns the index that it has waited for.
 pub async fn catch_up<R: AsyncRuntime>(
     group: &quorate_raft_log::Group<R>,
     timeout: Duration,
-) -> Result<(), ApiError> {
+) -> Result<u64, ApiError> {
     let index = group.read_index(timeout).await;
     let index = index.map_err(ApiError::no_quorum)?;
     let applied = group.wait_applied(index, timeout).await;
-    applied.map_err(ApiError::no_quorum)
+    applied.map_err(ApiError::no_quorum)?;
+    Ok(index)
 }

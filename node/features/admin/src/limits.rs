@@ -82,7 +82,8 @@ pub(super) async fn set(
     // Wait until this node has applied the change. `spread_limits` asks the shards only for limits as new as those that
     // this node knows, so they could otherwise keep the old limits.
     audit.meta.catch_up(timeout).await.map_err(unconfirmed)?;
-    view.learn(LEARNED_WITHIN, |view| has(view, &wanted)).await;
+    let is_up_to_date = |view: &View| audit.meta.has_limits_in(view);
+    view.learn(LEARNED_WITHIN, is_up_to_date).await;
     let tenant = wanted.tenant.as_deref();
     warn_of_retention(&*view.known()?, &wanted, before_ms);
     warn_of_local_retentions(&*view.known()?, &wanted);
@@ -159,17 +160,4 @@ pub async fn warn_of_unused_limits(
             );
         }
     }
-}
-
-/// Whether the view shows the wanted changes. This never becomes true if another client has changed the same limits
-/// since.
-fn has(view: &View, wanted: &LimitChanges) -> bool {
-    let own = wanted.tenant.as_deref().map(|tenant| view.tenants.own(tenant));
-    wanted.changes.iter().all(|(name, value)| match &own {
-        Some(own) => own.get(name) == value.as_ref(),
-        None => {
-            let limit = LIMITS.iter().find(|limit| limit.name == name);
-            limit.map(|limit| view.tenants.limit(limit, None, &view.limits)) == *value
-        }
-    })
 }

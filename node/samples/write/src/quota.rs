@@ -8,7 +8,7 @@ use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use quorate_api::ApiError;
 use quorate_backoff::Backoff;
-use quorate_cluster::meta::{Command, LeaseRequest, MetaState, QuotaReturn, Reply};
+use quorate_cluster::meta::{Command, LeaseRequest, QuotaReturn, Reply};
 use quorate_cluster::{CurrentView, Gate, MetaReplica, Peers, View, level, missing_limits, propose_error};
 use quorate_proto::ErrorCode;
 use quorate_proto::internal::QuotaRequest;
@@ -131,15 +131,7 @@ impl Quotas {
     /// Whether the limits in this node's view are at least as new as the caller's limits.
     fn has_heard(&self, request: &QuotaRequest) -> Result<bool, ApiError> {
         let view = self.view.known()?;
-        // The view lags slightly behind the state machine.
-        let is_in_view = |state: &MetaState| {
-            state.cluster.as_ref().is_some_and(|cluster| {
-                cluster.limits == view.limits
-                    && cluster.tenants.quota_epoch(&cluster.limits) == view.quota_epoch()
-                    && cluster.tenants.retentions(&cluster.limits) == view.retentions
-            })
-        };
-        let has_entry = || self.meta_index() >= request.meta_index && self.meta.machine.is(is_in_view);
+        let has_entry = || self.meta_index() >= request.meta_index && self.meta.has_limits_in(&view);
         Ok(!view.tenants.is_before(request.epoch) && (request.meta_index == 0 || has_entry()))
     }
 

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_api::ApiError;
-use quorate_cluster::groups::{Replica, catch_up};
+use quorate_cluster::groups::Replica;
 use quorate_cluster::meta::{Command, GroupInfo, Members, MoveCommand, Reply};
 use quorate_cluster::{MetaReplica, Peers};
 use quorate_fault::mutant;
@@ -54,8 +53,7 @@ impl StepContext for NodeContext {
 
     async fn placement(&self) -> Result<Option<(GroupInfo, Arc<Members>)>, StepError> {
         if !mutant!("old_view_undoes_removal") {
-            let caught_up = catch_up(&self.meta.group, READ_TIMEOUT).await;
-            caught_up.map_err(|e| ApiError::new(e.code, format!("meta group: {}", e.message)))?;
+            self.meta.catch_up(READ_TIMEOUT).await?;
         }
         let cluster = self.meta.machine.state().cluster;
         Ok(cluster.and_then(|mut c| Some((c.groups.remove(&self.replica.id())?, c.members))))

@@ -239,6 +239,11 @@ impl Tenants {
         own.filter(|(_, ms)| *ms < all.retention_ms).collect()
     }
 
+    /// Whether `other` has the same limits, in the same epoch of quotas. The quotas themselves may differ.
+    pub(crate) fn has_limits_of(&self, other: &Tenants) -> bool {
+        self.limits == other.limits && self.changes == other.changes
+    }
+
     /// Whether `epoch` is later than the epoch of this state, which means that this state's limits are out of date.
     pub fn is_before(&self, epoch: u64) -> bool {
         self.changes + 1 < epoch

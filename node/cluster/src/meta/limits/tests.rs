@@ -215,3 +215,29 @@ fn a_changed_limit_begins_anew() {
     set(&mut cluster, Some("u"), "max_series", Some(5)).unwrap();
     assert_eq!(ask(&mut cluster, 1, 100, 5), Reply::Leased(u64::MAX));
 }
+
+#[test]
+fn a_view_is_out_of_date_after_any_change_of_limits_but_not_after_a_lease() {
+    let mut cluster = three_shards();
+    set(&mut cluster, Some("t"), "max_series", Some(100)).unwrap();
+    let view = crate::View::new(&cluster).unwrap();
+    let before = cluster.clone();
+    ask(&mut cluster, 1, 0, 0);
+    assert_ne!(cluster, before);
+    assert!(view.has_limits_of(&cluster));
+
+    for (tenant, name, value) in [
+        (None, "max_labels", 9),
+        (Some("t"), "max_labels", 9),
+        (Some("t"), "retention", 48 * HOUR_MS),
+    ] {
+        let mut changed = cluster.clone();
+        set(&mut changed, tenant, name, Some(value)).unwrap();
+        assert!(!view.has_limits_of(&changed), "{tenant:?} {name}");
+    }
+
+    // A series limit that is changed and then changed back has its old value, but in a new epoch.
+    set(&mut cluster, Some("t"), "max_series", Some(200)).unwrap();
+    set(&mut cluster, Some("t"), "max_series", Some(100)).unwrap();
+    assert!(!view.has_limits_of(&cluster));
+}
