@@ -31,15 +31,21 @@ fn body(time_ms: i64) -> String {
     json!({"streams": [{"stream": {"service_name": "users"}, "values": values}]}).to_string()
 }
 
-/// Sends requests, and stops the node as soon as its metric `quorate_stored_lines` has reached `lines`.
-fn push_and_stop(cluster: Cluster, bodies: &[&str], lines: usize) {
+/// Sends requests to a node that has `stored` lines, and stops the node once it has `REQUEST_LINES` more.
+fn push_and_stop(cluster: Cluster, bodies: &[&str], stored: usize) {
     let address = cluster.http(0);
+    let wait_for_lines = |lines: usize| {
+        wait_until("the count of lines", || {
+            exposed_metric(address, "quorate_stored_lines") >= lines as f64
+        });
+    };
+    // A store writes no strings until the task that counts its lines has set its format level. A backup or the
+    // archive can flush the store before that, so the lines are sent only afterwards.
+    wait_for_lines(stored);
     for body in bodies {
         post(address, "/loki/api/v1/push", body);
     }
-    wait_until("the count of lines", || {
-        exposed_metric(address, "quorate_stored_lines") >= lines as f64
-    });
+    wait_for_lines(stored + REQUEST_LINES);
     cluster.stop();
 }
 
@@ -81,13 +87,13 @@ pub(super) fn check(release: &Path) {
     let first = body(start_ms);
     let second = body(start_ms + 1);
 
-    push_and_stop(start(), &[&first], LOCAL_LINES + REQUEST_LINES);
+    push_and_stop(start(), &[&first], LOCAL_LINES);
     assert_eq!(lines_and_strings(dir.path(), start_ms), (REQUEST_LINES, 0));
 
     let cluster = start();
     cluster.run("cluster finalize");
     cluster.stop();
-    push_and_stop(start(), &[&first, &second], LOCAL_LINES + 2 * REQUEST_LINES);
+    push_and_stop(start(), &[&first, &second], LOCAL_LINES + REQUEST_LINES);
     assert_eq!(
         lines_and_strings(dir.path(), start_ms),
         (2 * REQUEST_LINES, REQUEST_LINES)
