@@ -108,6 +108,17 @@ impl Ends {
         Ok(numbers)
     }
 
+    /// Whether `number` arrives within `limit`. Late datagrams of earlier checks are skipped.
+    fn receives(&self, at: Peer, number: u32, limit: Duration) -> Result<bool> {
+        let deadline = Instant::now() + limit;
+        while let Some(left) = deadline.checked_duration_since(Instant::now()) {
+            if self.receive(at, 1, left)?.contains(&number) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns all ordered pairs of peers for which a datagram gets from the first peer to the second. It waits longer
     /// for the pairs in `expected`.
     fn connected(&self, expected: &[(Peer, Peer)]) -> Result<Vec<(Peer, Peer)>> {
@@ -117,8 +128,7 @@ impl Ends {
             let number = NUMBER.fetch_add(1, Relaxed) as u32;
             self.send(from, to, number)?;
             let limit = if expected.contains(&pair) { SOON } else { NEVER };
-            // Compare the number, so that a late datagram of an earlier check doesn't count as a connection.
-            if self.receive(to, 1, limit)?.contains(&number) {
+            if self.receives(to, number, limit)? {
                 connected.push(pair);
             }
         }
