@@ -126,8 +126,7 @@ impl<'a> Model<'a> {
             own,
             promised_us: None,
         };
-        // Look for clock drift only at the start of the read. The read's end doesn't matter, because the staleness of
-        // replicas is measured during the read.
+        // A replica makes no promise about its staleness if its node's clock was drifting when the read began.
         let drifts = |shard: &ShardRead| self.drifts.touch(shard.node, read.began_us, read.began_us);
         view.promised_us = match read.level {
             Level::Linearizable => Some(read.began_us),

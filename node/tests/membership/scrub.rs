@@ -116,8 +116,8 @@ fn rotten_leaders_and_followers_are_repaired_from_the_intact_replica() {
     assert_eq!(found, [4.0, 4.0, 0.0]);
     assert_contains!(nodes.run("audit --json"), "start a scrub");
 
-    // No command is needed if a node finds the damage by itself. The damage is in each file's first RocksDB block,
-    // which is read even when the node looks up the rows of other replicas.
+    // A node also repairs damage that an ordinary read finds, without a scrub. The test damages the first RocksDB block
+    // of each file, so that reads are sure to find the damage.
     let rotten = rot(&mut nodes, 3, 0);
     wait_until("a reader that meets the damage", || {
         read(&nodes, 3, end_ms - 1_000);

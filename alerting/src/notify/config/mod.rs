@@ -25,8 +25,8 @@ const DEFAULT_TEMPLATES: &str = include_str!("../default.tmpl");
 /// still visible.
 const NOBODY: &str = "route: {receiver: nobody}\nreceivers: [{name: nobody}]\n";
 
-/// The factor from the size of the parsed YAML to the memory of a configuration. Each text is held in memory three
-/// times: as it was stored, as it was written, and as a template.
+/// The bytes of memory that a configuration takes for each byte of its parsed YAML. This is an estimate, which assumes
+/// that a configuration keeps three copies of each string.
 const MEMORY_PER_PARSED_BYTE: usize = 3;
 /// The approximate memory of an integration with its default templates.
 const INTEGRATION_BYTES: usize = 4 << 10;

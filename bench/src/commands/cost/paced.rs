@@ -14,8 +14,8 @@ use crate::load::{LoadOptions, Pace};
 use crate::measure::now_ms;
 use crate::servers::Product;
 
-/// The number of scrapes before the measurement. The first scrape creates the series, and the second fills the caches
-/// that admit only known series.
+/// The number of scrapes before the measurement. The first scrape creates the series. The second fills the caches,
+/// because a series is cached only when it is seen again.
 pub(super) const WARM_UP_SCRAPES: u32 = 2;
 /// The time within which VictoriaMetrics writes its in-memory data to disk.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
