@@ -39,8 +39,8 @@ fn push_and_stop(cluster: Cluster, bodies: &[&str], stored: usize) {
             exposed_metric(address, "quorate_stored_lines") >= lines as f64
         });
     };
-    // A store writes no strings until the task that counts its lines has set its format level. A backup or the
-    // archive can flush the store before that, so the lines are sent only afterwards.
+    // A replica writes no strings until the task that counts its lines has seen the format level. The backup that is
+    // due at the start can flush the replica before that, so the lines are sent only afterwards.
     wait_for_lines(stored);
     for body in bodies {
         post(address, "/loki/api/v1/push", body);
